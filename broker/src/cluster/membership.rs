@@ -8,7 +8,7 @@ use std::{
 };
 
 use openraft::{ChangeMembers, EmptyNode, Instant as _, Precondition, async_runtime::WatchReceiver};
-use stentor_engine::membership::{Members, Step, caught_up, next_step};
+use stentor_engine::membership::{Members, Step, caught_up, next_step, next_step_keeping_copy};
 use stentor_proto::ids::{ReplicaId, ShardId};
 use stentor_raft_store::types::{RaftLogId, RaftMembership};
 use tokio::task::JoinSet;
@@ -87,7 +87,9 @@ fn due(view: &MetaView, hosted: &HostedShard) -> Option<(Step, Option<RaftLogId>
         heard.is_some_and(|at| at.elapsed() < LEASE) && caught_up(matched, last)
     };
     let members = members(metrics.membership_config.membership());
-    match next_step(&members, view.goal(hosted.shard), ready) {
+    match next_step_keeping_copy(&members, view.goal(hosted.shard), ready, |id| view.is_standby(id.broker)) {
+        // A leader that has become a standby replica would go on leading.
+        Step::Settled | Step::Wait if members.learners.contains(&hosted.own) => Some((Step::Wait, None)),
         Step::Settled | Step::Wait => None,
         step => Some((step, *metrics.membership_config.log_id())),
     }
@@ -100,8 +102,14 @@ fn is_demotion(node: &Node, hosted: &HostedShard, step: &Step) -> bool {
     leaving.any(|id| view.is_standby(id.broker) && view.goal(hosted.shard).has(id))
 }
 
-/// Proposes one step; whatever comes of it, the next round sees.
+/// Proposes one step, or hands over for `Wait`. Whatever comes of it, the next round sees.
 async fn take(node: Arc<Node>, hosted: Arc<HostedShard>, step: Step, seen: Option<RaftLogId>) -> ShardId {
+    if step == Step::Wait {
+        if let Some(successor) = hand_over::successor(&hosted, |id| hand_over::is_near(&hosted, id)) {
+            hand_over::to(&node, &hosted, successor).await;
+        }
+        tokio::time::sleep(RETRY_DELAY).await;
+    }
     if let Step::ChangeVoters(goal) = &step
         && !goal.contains(&hosted.own)
         && let Some(successor) =

@@ -47,8 +47,11 @@ impl Silence {
     fn look(&mut self, node: &Node, view: &MetaView) {
         let others = view.brokers.iter().map(|broker| BrokerId(broker.broker)).filter(|id| *id != node.broker);
         let silent: BTreeSet<BrokerId> = others.filter(|id| !node.links.reaches(*id)).collect();
-        let before = self.since.len();
+        let (before, mut returned) = (self.since.len(), regions::absent(view, &self.since));
         self.since.retain(|broker, _| silent.contains(broker));
+        regions::absent(view, &self.since).iter().for_each(|region| _ = returned.remove(region));
+        // The other brokers of a region that returns get their time to start.
+        self.since.retain(|broker, _| !returned.contains(view.region(*broker)));
         let unfit = step_down::unfit_brokers(node);
         if unfit < std::mem::replace(&mut self.unfit, unfit) || self.since.len() < before {
             self.back = Some(Instant::now());
@@ -66,6 +69,7 @@ impl Silence {
 /// Looks for moves until the broker stops.
 pub(crate) async fn run(node: Arc<Node>) {
     let mut pause = POLL_INTERVAL.0;
+    regions::report_exposed(&node, &[], &[]);
     loop {
         tokio::select! {
             () = tokio::time::sleep(pause) => {}
@@ -74,7 +78,7 @@ pub(crate) async fn run(node: Arc<Node>) {
         pause = POLL_INTERVAL.0;
         let Some(view) = in_charge(&node) else {
             *node.moves.silence.lock() = Silence::default();
-            node.metrics.exposed.clear();
+            regions::report_exposed(&node, &[], &[]);
             continue;
         };
         node.moves.silence.lock().look(&node, &view);
@@ -117,7 +121,7 @@ pub(super) fn brokers(node: &Node, view: &MetaView, state: impl Fn(BrokerId) -> 
 /// Begins what is due. Whether something is under way.
 async fn go_on(node: &Node, view: &MetaView) -> bool {
     let (mut brokers, replicas) = (brokers(node, view, |id| view.state(id)), node.config.replicas);
-    regions::report_exposed(node, view, &brokers);
+    regions::report_exposed(node, &view.placement.shards, &brokers);
     let mut shards = view.placement.shards.clone();
     let leaving: Vec<_> =
         view.brokers.iter().filter(|b| view.state(BrokerId(b.broker)) == BrokerState::Leaving).collect();
@@ -135,8 +139,10 @@ async fn go_on(node: &Node, view: &MetaView) -> bool {
     let unsettled: BTreeSet<ShardId> = unsettled(view, &led).collect();
     // Who waits for a broker that is lost, or is to have nothing, would wait for ever.
     let overfull = planner::overfull(&shards, &usage);
-    let in_vain =
-        |shard: &ShardId| waits_in_vain(view, &brokers, *shard) || cannot_arrive(node, view, &overfull, *shard);
+    let absent = regions::absent(view, &node.moves.silence.lock().since);
+    let in_vain = |shard: &ShardId| {
+        waits_in_vain(view, (&brokers, &absent), *shard) || cannot_arrive(node, view, &overfull, *shard)
+    };
     let busy: BTreeSet<ShardId> = unsettled.iter().copied().filter(|shard| !in_vain(shard)).collect();
     let begun = next_moves(&mut shards, &brokers, &usage, replicas, busy);
     if !begun.is_empty() {
@@ -181,10 +187,12 @@ fn next_moves(
     begun
 }
 
-fn waits_in_vain(view: &MetaView, brokers: &[Broker], shard: ShardId) -> bool {
+fn waits_in_vain(view: &MetaView, (brokers, absent): (&[Broker], &BTreeSet<&str>), shard: ShardId) -> bool {
     let is_away = |id: &ReplicaId| {
         let duty = brokers.iter().find(|broker| broker.id.broker == id.broker).map(|broker| broker.duty);
         matches!(duty, None | Some(Duty::Lost | Duty::Leaves))
+            || view.is_standby(id.broker)
+            || absent.contains(view.region(id.broker))
     };
     view.slots.replicas(shard).iter().any(is_away)
 }

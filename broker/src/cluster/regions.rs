@@ -9,7 +9,7 @@ use std::{
 use stentor_engine::{command, health::step_down, planner, regions};
 use stentor_proto::{
     ids::{BrokerId, ReplicaId},
-    internal::{BrokerState, ShardPlacement},
+    internal::{BrokerState, NodeReport, ShardPlacement},
     reason::Reason,
     text::quoted,
     v1::{Refusal, SetRegionsRequest},
@@ -71,10 +71,11 @@ pub(super) fn unlocated(node: &Node, view: &MetaView) -> BTreeSet<BrokerId> {
 }
 
 /// Publishes the regions and zones whose loss would stop shards.
-pub(super) fn report_exposed(node: &Node, view: &MetaView, brokers: &[planner::Broker]) {
-    let exposed = planner::exposed(&view.placement.shards, brokers);
+pub(super) fn report_exposed(node: &Node, shards: &[ShardPlacement], brokers: &[planner::Broker]) {
+    let exposed = planner::exposed(shards, brokers);
     node.metrics.exposed.clear();
-    for ((region, zone), shards) in exposed {
+    // A metric without a series would look like a missing one.
+    for ((region, zone), shards) in exposed.into_iter().chain([(("", ""), 0)]) {
         let labels = [("region", region.to_owned()), ("zone", zone.to_owned())];
         node.metrics.exposed.get_or_create(&labels).set(shards as i64);
     }
@@ -123,6 +124,10 @@ fn check_standby(node: &Node, view: &MetaView, standby: &str) -> Result<(), Refu
     if let Some(broker) = brokers(view).find(|id| view.region(*id).is_empty()) {
         return Err(Reason::Malformed.with(format!("{} has no `region`", view.broker_name(broker))));
     }
+    // The first standby is named before its brokers join. A wrong name for another would drop the present copies.
+    if !view.regions.standby.is_empty() && brokers(view).all(|id| view.region(id) != standby) {
+        return Err(Reason::Malformed.with(format!("no broker is in the region {}", quoted(standby))));
+    }
     let serves =
         |id: &BrokerId| view.state(*id) == BrokerState::Unspecified && (*id == node.broker || node.links.reaches(*id));
     let others = brokers(view).filter(|id| view.region(*id) != standby).filter(serves).count();
@@ -150,16 +155,20 @@ pub(crate) async fn move_leaders(node: Arc<Node>) {
             let is_healthy = !report.stuck && step_down::cause(report, &[], 0).is_none();
             is_healthy && node.links.reaches(*id) && view.state(*id) == BrokerState::Unspecified
         });
-        fit_since = reports.into_keys().map(|id| (id, fit_since.remove(&id).unwrap_or_else(Instant::now))).collect();
-        let is_fit = |id: &ReplicaId| fit_since.get(&id.broker).is_some_and(|since| since.elapsed() >= SETTLES);
-        hand_over_batch(&node, &view, is_fit).await;
+        fit_since = reports.keys().map(|id| (*id, fit_since.remove(id).unwrap_or_else(Instant::now))).collect();
+        reports.retain(|id, _| fit_since.get(id).is_some_and(|since| since.elapsed() >= SETTLES));
+        hand_over_batch(&node, &view, &reports).await;
         tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
-async fn hand_over_batch(node: &Node, view: &MetaView, is_fit: impl Fn(&ReplicaId) -> bool) {
+/// `fit` has the reports of the brokers that may lead.
+async fn hand_over_batch(node: &Node, view: &MetaView, fit: &BTreeMap<BrokerId, NodeReport>) {
     let own_rank = rank(view, node.broker);
     let successor = |hosted: &HostedShard| {
+        let voters: Vec<_> = hosted.raft.voter_ids().map(|id| id.broker).collect();
+        // One with slow links to these voters would step down again.
+        let is_fit = |id: &ReplicaId| fit.get(&id.broker).is_some_and(|it| step_down::cause(it, &voters, 0).is_none());
         let is_placed = |id: &ReplicaId| view.slots.replicas(hosted.shard).contains(id);
         let fit = hosted.raft.voter_ids().filter(|id| is_fit(id) && is_placed(id) && hand_over::is_near(hosted, id));
         let fit: Vec<_> = fit.map(|id| (id, rank(view, id.broker))).collect();

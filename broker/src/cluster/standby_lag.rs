@@ -13,16 +13,18 @@ pub(crate) async fn run(node: Arc<Node>) {
     let mut meters = BTreeMap::<ShardId, StandbyLag>::new();
     loop {
         node.heartbeats.notified().await;
-        let (mut before, mut lags_ms) = (std::mem::take(&mut meters), BTreeMap::new());
+        let (mut before, mut lags_ms, mut worst_ms) = (std::mem::take(&mut meters), BTreeMap::new(), 0);
         if let Some(view) = node.meta.view().filter(|view| !view.regions.standby.is_empty()) {
             let now_ms = node.started.elapsed().as_millis() as u64;
             for hosted in node.replicas.leaders() {
                 let meter = meters.entry(hosted.shard).or_insert(before.remove(&hosted.shard).unwrap_or_default());
                 let (committed, matched) = positions(&hosted, |broker| view.is_standby(broker));
-                lags_ms.insert(hosted.shard, meter.sample(now_ms, committed, matched));
+                let lag_ms = meter.sample(now_ms, committed, matched);
+                worst_ms = worst_ms.max(lag_ms);
+                lags_ms.extend(meter.is_known().then_some((hosted.shard, lag_ms)));
             }
         }
-        node.metrics.standby_lag.set(lags_ms.values().max().map_or(0.0, |ms| *ms as f64 / 1_000.0));
+        node.metrics.standby_lag.set(worst_ms as f64 / 1_000.0);
         *node.moves.standby_lags_ms.lock() = lags_ms;
     }
 }

@@ -19,7 +19,7 @@ pub(crate) struct Moves {
     pub(crate) leaders: AtomicBool,
     pub(crate) silence: parking_lot::Mutex<Silence>,
     pub(crate) usage: parking_lot::Mutex<UsageReports>,
-    /// The standby region's lag in each shard that is led here.
+    /// The standby region's lag in each shard that is led here, if it is known.
     pub(crate) standby_lags_ms: parking_lot::Mutex<BTreeMap<ShardId, u64>>,
     /// It was looked whether the configuration lacks brokers.
     pub(crate) warned: AtomicBool,

@@ -96,9 +96,7 @@ async fn execute(AdminArgs { for_app, verb }: AdminArgs, drill: RunDrill, output
             let numbered = (prefix.as_deref().unwrap_or_default(), ordinals_from.unwrap_or_default());
             placement::preview::removal(&context, broker, numbered, output).await
         }
-        AdminVerb::RemoveBroker { context, broker: Some(broker), .. } => {
-            placement::remove(&context, broker, output).await
-        }
+        AdminVerb::RemoveBroker { context, broker: Some(name), .. } => placement::remove(&context, name, output).await,
         AdminVerb::RemoveBroker { context, ordinals_from, prefix, .. } => {
             let (least, prefix) = (ordinals_from.unwrap_or_default(), prefix.unwrap_or_default());
             placement::remove_from(&context, &prefix, least, output).await

@@ -148,7 +148,7 @@ async fn switch(api: &Api, region: &str, output: Output) -> Result<(), Failure> 
                 Reason::Malformed.with("the cluster has no standby region; see `admin region set`"),
             ));
         }
-        if other.brokers_up == 0 {
+        if other.brokers_up == 0 && !other.needed_by.is_empty() {
             let text = format!("the region {} does not answer; see `admin region promote`", other.name);
             return Err(Failure::Refused(Reason::TooFewBrokers.with(text)));
         }

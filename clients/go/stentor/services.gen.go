@@ -799,10 +799,15 @@ func (s AdminService) ChangeBroker(ctx context.Context, request *stentorv1.Chang
 	return call(ctx, s.client, "/stentor.v1.Admin/ChangeBroker", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.ChangeBrokerResponse))
 }
 
+// SetRegions calls Admin/SetRegions. Changes the regions that leaders prefer, or the standby region. The replicas
+// follow in the background, without loss. An unset field is unchanged. Refused with TOO_FEW_BROKERS, MALFORMED, or
+// NOT_BUILT before apply level 6.
+func (s AdminService) SetRegions(ctx context.Context, request *stentorv1.SetRegionsRequest) (*stentorv1.SetRegionsResponse, error) {
+	return call(ctx, s.client, "/stentor.v1.Admin/SetRegions", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.SetRegionsResponse))
+}
+
 // Rescue calls Admin/Rescue. Plans or performs the recovery of shards that have lost their majority for good. Works
-// without any leader. Refused with BROKER_IN_USE (a broker in `confirm_lost` still answers), UNKNOWN_BROKER, MALFORMED
-// (`confirm_lost` lacks a lost broker), TOO_FEW_BROKERS (a shard has no surviving replica), or UNSUPPORTED_VERSION (a
-// survivor runs an older release).
+// without any leader.
 func (s AdminService) Rescue(ctx context.Context, request *stentorv1.RescueRequest) (*stentorv1.RescueResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/Rescue", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.RescueResponse))
 }

@@ -2247,7 +2247,8 @@ func (*RemoveDeviceResponse) Descriptor() ([]byte, []int) {
 
 type LocateRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Zone          string                 `protobuf:"bytes,1,opt,name=zone,proto3" json:"zone,omitempty"` // the device's zone; empty: the zone of the responding node
+	Zone          string                 `protobuf:"bytes,1,opt,name=zone,proto3" json:"zone,omitempty"`     // the device's zone; empty: the zone of the responding node
+	Region        string                 `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"` // the device's region; empty: the region of the responding node
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2289,7 +2290,14 @@ func (x *LocateRequest) GetZone() string {
 	return ""
 }
 
-// Gateways in order of preference: same zone first, then fewest devices.
+func (x *LocateRequest) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+// Gateways in order of preference: same zone first, then same region, then fewest devices. Other regions come last.
 type LocateResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Gateways      []*Gateway             `protobuf:"bytes,1,rep,name=gateways,proto3" json:"gateways,omitempty"`
@@ -2338,6 +2346,7 @@ type Gateway struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Address       string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"` // host:port, the same for QUIC, HTTPS and WebSocket
 	Zone          string                 `protobuf:"bytes,2,opt,name=zone,proto3" json:"zone,omitempty"`
+	Region        string                 `protobuf:"bytes,3,opt,name=region,proto3" json:"region,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2382,6 +2391,13 @@ func (x *Gateway) GetAddress() string {
 func (x *Gateway) GetZone() string {
 	if x != nil {
 		return x.Zone
+	}
+	return ""
+}
+
+func (x *Gateway) GetRegion() string {
+	if x != nil {
+		return x.Region
 	}
 	return ""
 }
@@ -5496,17 +5512,205 @@ func (x *ChangeBrokerResponse) GetReplicas() uint32 {
 
 // Refused with BROKER_IN_USE (a broker in `confirm_lost` still answers), UNKNOWN_BROKER, MALFORMED (`confirm_lost` lacks a
 // lost broker), TOO_FEW_BROKERS (a shard has no surviving replica), or UNSUPPORTED_VERSION (a survivor runs an older release).
+// The roles of the regions (docs/operations/regions.md).
+type Regions struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Leaders       []string               `protobuf:"bytes,1,rep,name=leaders,proto3" json:"leaders,omitempty"` // leaders prefer these regions, in this order
+	Standby       string                 `protobuf:"bytes,2,opt,name=standby,proto3" json:"standby,omitempty"` // its brokers hold replicas without a vote; empty: none
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Regions) Reset() {
+	*x = Regions{}
+	mi := &file_stentor_v1_api_proto_msgTypes[68]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Regions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Regions) ProtoMessage() {}
+
+func (x *Regions) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[68]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Regions.ProtoReflect.Descriptor instead.
+func (*Regions) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{68}
+}
+
+func (x *Regions) GetLeaders() []string {
+	if x != nil {
+		return x.Leaders
+	}
+	return nil
+}
+
+func (x *Regions) GetStandby() string {
+	if x != nil {
+		return x.Standby
+	}
+	return ""
+}
+
+// An unset field is unchanged. Refused with TOO_FEW_BROKERS, MALFORMED, or NOT_BUILT before apply level 6.
+type SetRegionsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Leaders       *RegionList            `protobuf:"bytes,1,opt,name=leaders,proto3" json:"leaders,omitempty"`
+	Standby       *string                `protobuf:"bytes,2,opt,name=standby,proto3,oneof" json:"standby,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetRegionsRequest) Reset() {
+	*x = SetRegionsRequest{}
+	mi := &file_stentor_v1_api_proto_msgTypes[69]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetRegionsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetRegionsRequest) ProtoMessage() {}
+
+func (x *SetRegionsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[69]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetRegionsRequest.ProtoReflect.Descriptor instead.
+func (*SetRegionsRequest) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{69}
+}
+
+func (x *SetRegionsRequest) GetLeaders() *RegionList {
+	if x != nil {
+		return x.Leaders
+	}
+	return nil
+}
+
+func (x *SetRegionsRequest) GetStandby() string {
+	if x != nil && x.Standby != nil {
+		return *x.Standby
+	}
+	return ""
+}
+
+type RegionList struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Regions       []string               `protobuf:"bytes,1,rep,name=regions,proto3" json:"regions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RegionList) Reset() {
+	*x = RegionList{}
+	mi := &file_stentor_v1_api_proto_msgTypes[70]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RegionList) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RegionList) ProtoMessage() {}
+
+func (x *RegionList) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[70]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RegionList.ProtoReflect.Descriptor instead.
+func (*RegionList) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{70}
+}
+
+func (x *RegionList) GetRegions() []string {
+	if x != nil {
+		return x.Regions
+	}
+	return nil
+}
+
+type SetRegionsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetRegionsResponse) Reset() {
+	*x = SetRegionsResponse{}
+	mi := &file_stentor_v1_api_proto_msgTypes[71]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetRegionsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetRegionsResponse) ProtoMessage() {}
+
+func (x *SetRegionsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[71]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetRegionsResponse.ProtoReflect.Descriptor instead.
+func (*SetRegionsResponse) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{71}
+}
+
 type RescueRequest struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
 	ConfirmLost        []string               `protobuf:"bytes,1,rep,name=confirm_lost,json=confirmLost,proto3" json:"confirm_lost,omitempty"`                         // the names of all lost brokers; empty: only return the plan
 	ConfirmEmptyShards bool                   `protobuf:"varint,2,opt,name=confirm_empty_shards,json=confirmEmptyShards,proto3" json:"confirm_empty_shards,omitempty"` // shards without a surviving replica start again empty
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Makes this standby region the primary one. Refused with BROKER_IN_USE while a broker of another region answers.
+	PromoteRegion string `protobuf:"bytes,3,opt,name=promote_region,json=promoteRegion,proto3" json:"promote_region,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RescueRequest) Reset() {
 	*x = RescueRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[68]
+	mi := &file_stentor_v1_api_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5518,7 +5722,7 @@ func (x *RescueRequest) String() string {
 func (*RescueRequest) ProtoMessage() {}
 
 func (x *RescueRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[68]
+	mi := &file_stentor_v1_api_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5531,7 +5735,7 @@ func (x *RescueRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RescueRequest.ProtoReflect.Descriptor instead.
 func (*RescueRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{68}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RescueRequest) GetConfirmLost() []string {
@@ -5548,6 +5752,13 @@ func (x *RescueRequest) GetConfirmEmptyShards() bool {
 	return false
 }
 
+func (x *RescueRequest) GetPromoteRegion() string {
+	if x != nil {
+		return x.PromoteRegion
+	}
+	return ""
+}
+
 type RescueResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Lost          []string               `protobuf:"bytes,1,rep,name=lost,proto3" json:"lost,omitempty"`                                   // brokers whose data directories are fenced; empty: there is nothing to rescue
@@ -5560,7 +5771,7 @@ type RescueResponse struct {
 
 func (x *RescueResponse) Reset() {
 	*x = RescueResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[69]
+	mi := &file_stentor_v1_api_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5572,7 +5783,7 @@ func (x *RescueResponse) String() string {
 func (*RescueResponse) ProtoMessage() {}
 
 func (x *RescueResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[69]
+	mi := &file_stentor_v1_api_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5585,7 +5796,7 @@ func (x *RescueResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RescueResponse.ProtoReflect.Descriptor instead.
 func (*RescueResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{69}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RescueResponse) GetLost() []string {
@@ -5629,7 +5840,7 @@ type RescuedShard struct {
 
 func (x *RescuedShard) Reset() {
 	*x = RescuedShard{}
-	mi := &file_stentor_v1_api_proto_msgTypes[70]
+	mi := &file_stentor_v1_api_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5641,7 +5852,7 @@ func (x *RescuedShard) String() string {
 func (*RescuedShard) ProtoMessage() {}
 
 func (x *RescuedShard) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[70]
+	mi := &file_stentor_v1_api_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5654,7 +5865,7 @@ func (x *RescuedShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RescuedShard.ProtoReflect.Descriptor instead.
 func (*RescuedShard) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{70}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *RescuedShard) GetShard() uint32 {
@@ -5701,7 +5912,7 @@ type RotateGossipKeyRequest struct {
 
 func (x *RotateGossipKeyRequest) Reset() {
 	*x = RotateGossipKeyRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[71]
+	mi := &file_stentor_v1_api_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5713,7 +5924,7 @@ func (x *RotateGossipKeyRequest) String() string {
 func (*RotateGossipKeyRequest) ProtoMessage() {}
 
 func (x *RotateGossipKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[71]
+	mi := &file_stentor_v1_api_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5726,7 +5937,7 @@ func (x *RotateGossipKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateGossipKeyRequest.ProtoReflect.Descriptor instead.
 func (*RotateGossipKeyRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{71}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RotateGossipKeyRequest) GetClientId() string {
@@ -5744,7 +5955,7 @@ type RotateGossipKeyResponse struct {
 
 func (x *RotateGossipKeyResponse) Reset() {
 	*x = RotateGossipKeyResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[72]
+	mi := &file_stentor_v1_api_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5756,7 +5967,7 @@ func (x *RotateGossipKeyResponse) String() string {
 func (*RotateGossipKeyResponse) ProtoMessage() {}
 
 func (x *RotateGossipKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[72]
+	mi := &file_stentor_v1_api_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5769,7 +5980,7 @@ func (x *RotateGossipKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateGossipKeyResponse.ProtoReflect.Descriptor instead.
 func (*RotateGossipKeyResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{72}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{76}
 }
 
 type UpgradeRequest struct {
@@ -5781,7 +5992,7 @@ type UpgradeRequest struct {
 
 func (x *UpgradeRequest) Reset() {
 	*x = UpgradeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[73]
+	mi := &file_stentor_v1_api_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5793,7 +6004,7 @@ func (x *UpgradeRequest) String() string {
 func (*UpgradeRequest) ProtoMessage() {}
 
 func (x *UpgradeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[73]
+	mi := &file_stentor_v1_api_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5806,7 +6017,7 @@ func (x *UpgradeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeRequest.ProtoReflect.Descriptor instead.
 func (*UpgradeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{73}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *UpgradeRequest) GetAction() UpgradeAction {
@@ -5829,7 +6040,7 @@ type UpgradeResponse struct {
 
 func (x *UpgradeResponse) Reset() {
 	*x = UpgradeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[74]
+	mi := &file_stentor_v1_api_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5841,7 +6052,7 @@ func (x *UpgradeResponse) String() string {
 func (*UpgradeResponse) ProtoMessage() {}
 
 func (x *UpgradeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[74]
+	mi := &file_stentor_v1_api_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5854,7 +6065,7 @@ func (x *UpgradeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeResponse.ProtoReflect.Descriptor instead.
 func (*UpgradeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{74}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *UpgradeResponse) GetActiveLevel() uint32 {
@@ -5905,7 +6116,7 @@ type UpgradeNode struct {
 
 func (x *UpgradeNode) Reset() {
 	*x = UpgradeNode{}
-	mi := &file_stentor_v1_api_proto_msgTypes[75]
+	mi := &file_stentor_v1_api_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5917,7 +6128,7 @@ func (x *UpgradeNode) String() string {
 func (*UpgradeNode) ProtoMessage() {}
 
 func (x *UpgradeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[75]
+	mi := &file_stentor_v1_api_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5930,7 +6141,7 @@ func (x *UpgradeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeNode.ProtoReflect.Descriptor instead.
 func (*UpgradeNode) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{75}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *UpgradeNode) GetName() string {
@@ -5978,7 +6189,7 @@ type ListAppsRequest struct {
 
 func (x *ListAppsRequest) Reset() {
 	*x = ListAppsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[76]
+	mi := &file_stentor_v1_api_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5990,7 +6201,7 @@ func (x *ListAppsRequest) String() string {
 func (*ListAppsRequest) ProtoMessage() {}
 
 func (x *ListAppsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[76]
+	mi := &file_stentor_v1_api_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6003,7 +6214,7 @@ func (x *ListAppsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAppsRequest.ProtoReflect.Descriptor instead.
 func (*ListAppsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{76}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ListAppsRequest) GetAfter() string {
@@ -6030,7 +6241,7 @@ type ListAppsResponse struct {
 
 func (x *ListAppsResponse) Reset() {
 	*x = ListAppsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[77]
+	mi := &file_stentor_v1_api_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6042,7 +6253,7 @@ func (x *ListAppsResponse) String() string {
 func (*ListAppsResponse) ProtoMessage() {}
 
 func (x *ListAppsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[77]
+	mi := &file_stentor_v1_api_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6055,7 +6266,7 @@ func (x *ListAppsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAppsResponse.ProtoReflect.Descriptor instead.
 func (*ListAppsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{77}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ListAppsResponse) GetApps() []*App {
@@ -6081,7 +6292,7 @@ type PutAppRequest struct {
 
 func (x *PutAppRequest) Reset() {
 	*x = PutAppRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[78]
+	mi := &file_stentor_v1_api_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6093,7 +6304,7 @@ func (x *PutAppRequest) String() string {
 func (*PutAppRequest) ProtoMessage() {}
 
 func (x *PutAppRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[78]
+	mi := &file_stentor_v1_api_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6106,7 +6317,7 @@ func (x *PutAppRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAppRequest.ProtoReflect.Descriptor instead.
 func (*PutAppRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{78}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *PutAppRequest) GetApp() *App {
@@ -6124,7 +6335,7 @@ type PutAppResponse struct {
 
 func (x *PutAppResponse) Reset() {
 	*x = PutAppResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[79]
+	mi := &file_stentor_v1_api_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6136,7 +6347,7 @@ func (x *PutAppResponse) String() string {
 func (*PutAppResponse) ProtoMessage() {}
 
 func (x *PutAppResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[79]
+	mi := &file_stentor_v1_api_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6149,7 +6360,7 @@ func (x *PutAppResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAppResponse.ProtoReflect.Descriptor instead.
 func (*PutAppResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{79}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{83}
 }
 
 // Refused with NOT_BUILT below apply level 6, OPERATOR_ONLY, WRONG_APP, or WRONG_VERSION (256 apps are frozen).
@@ -6163,7 +6374,7 @@ type FreezeAppRequest struct {
 
 func (x *FreezeAppRequest) Reset() {
 	*x = FreezeAppRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[80]
+	mi := &file_stentor_v1_api_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6175,7 +6386,7 @@ func (x *FreezeAppRequest) String() string {
 func (*FreezeAppRequest) ProtoMessage() {}
 
 func (x *FreezeAppRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[80]
+	mi := &file_stentor_v1_api_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6188,7 +6399,7 @@ func (x *FreezeAppRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeAppRequest.ProtoReflect.Descriptor instead.
 func (*FreezeAppRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{80}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *FreezeAppRequest) GetApp() string {
@@ -6213,7 +6424,7 @@ type FreezeAppResponse struct {
 
 func (x *FreezeAppResponse) Reset() {
 	*x = FreezeAppResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[81]
+	mi := &file_stentor_v1_api_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6225,7 +6436,7 @@ func (x *FreezeAppResponse) String() string {
 func (*FreezeAppResponse) ProtoMessage() {}
 
 func (x *FreezeAppResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[81]
+	mi := &file_stentor_v1_api_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6238,7 +6449,7 @@ func (x *FreezeAppResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeAppResponse.ProtoReflect.Descriptor instead.
 func (*FreezeAppResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{81}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{85}
 }
 
 // Refused with WRONG_APP, PERMISSION_DENIED (the app is configured, or the only one), LEGAL_HOLD, WRONG_VERSION (a
@@ -6253,7 +6464,7 @@ type RemoveAppRequest struct {
 
 func (x *RemoveAppRequest) Reset() {
 	*x = RemoveAppRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[82]
+	mi := &file_stentor_v1_api_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6265,7 +6476,7 @@ func (x *RemoveAppRequest) String() string {
 func (*RemoveAppRequest) ProtoMessage() {}
 
 func (x *RemoveAppRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[82]
+	mi := &file_stentor_v1_api_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6278,7 +6489,7 @@ func (x *RemoveAppRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAppRequest.ProtoReflect.Descriptor instead.
 func (*RemoveAppRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{82}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RemoveAppRequest) GetApp() string {
@@ -6308,7 +6519,7 @@ type RemoveAppResponse struct {
 
 func (x *RemoveAppResponse) Reset() {
 	*x = RemoveAppResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[83]
+	mi := &file_stentor_v1_api_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6320,7 +6531,7 @@ func (x *RemoveAppResponse) String() string {
 func (*RemoveAppResponse) ProtoMessage() {}
 
 func (x *RemoveAppResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[83]
+	mi := &file_stentor_v1_api_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6333,7 +6544,7 @@ func (x *RemoveAppResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAppResponse.ProtoReflect.Descriptor instead.
 func (*RemoveAppResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{83}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RemoveAppResponse) GetNext() []byte {
@@ -6378,7 +6589,7 @@ type RevokeRequest struct {
 
 func (x *RevokeRequest) Reset() {
 	*x = RevokeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[84]
+	mi := &file_stentor_v1_api_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6390,7 +6601,7 @@ func (x *RevokeRequest) String() string {
 func (*RevokeRequest) ProtoMessage() {}
 
 func (x *RevokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[84]
+	mi := &file_stentor_v1_api_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6403,7 +6614,7 @@ func (x *RevokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeRequest.ProtoReflect.Descriptor instead.
 func (*RevokeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{84}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RevokeRequest) GetUser() string {
@@ -6443,7 +6654,7 @@ type RevokeResponse struct {
 
 func (x *RevokeResponse) Reset() {
 	*x = RevokeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[85]
+	mi := &file_stentor_v1_api_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6455,7 +6666,7 @@ func (x *RevokeResponse) String() string {
 func (*RevokeResponse) ProtoMessage() {}
 
 func (x *RevokeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[85]
+	mi := &file_stentor_v1_api_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6468,7 +6679,7 @@ func (x *RevokeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeResponse.ProtoReflect.Descriptor instead.
 func (*RevokeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{85}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *RevokeResponse) GetUntilMs() uint64 {
@@ -6488,7 +6699,7 @@ type App struct {
 
 func (x *App) Reset() {
 	*x = App{}
-	mi := &file_stentor_v1_api_proto_msgTypes[86]
+	mi := &file_stentor_v1_api_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6500,7 +6711,7 @@ func (x *App) String() string {
 func (*App) ProtoMessage() {}
 
 func (x *App) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[86]
+	mi := &file_stentor_v1_api_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6513,7 +6724,7 @@ func (x *App) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use App.ProtoReflect.Descriptor instead.
 func (*App) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{86}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *App) GetApp() string {
@@ -6542,7 +6753,7 @@ type SigningKey struct {
 
 func (x *SigningKey) Reset() {
 	*x = SigningKey{}
-	mi := &file_stentor_v1_api_proto_msgTypes[87]
+	mi := &file_stentor_v1_api_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6554,7 +6765,7 @@ func (x *SigningKey) String() string {
 func (*SigningKey) ProtoMessage() {}
 
 func (x *SigningKey) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[87]
+	mi := &file_stentor_v1_api_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6567,7 +6778,7 @@ func (x *SigningKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SigningKey.ProtoReflect.Descriptor instead.
 func (*SigningKey) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{87}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *SigningKey) GetKid() string {
@@ -6606,7 +6817,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[88]
+	mi := &file_stentor_v1_api_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6618,7 +6829,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[88]
+	mi := &file_stentor_v1_api_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6631,7 +6842,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{88}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{92}
 }
 
 type NodeStatus struct {
@@ -6651,13 +6862,14 @@ type NodeStatus struct {
 	Consumers     []string               `protobuf:"bytes,320,rep,name=consumers,proto3" json:"consumers,omitempty"`                    // the kinds of feed consumers that a gateway or worker runs
 	Faults        []*NodeFault           `protobuf:"bytes,660,rep,name=faults,proto3" json:"faults,omitempty"`
 	Cordoned      bool                   `protobuf:"varint,661,opt,name=cordoned,proto3" json:"cordoned,omitempty"` // see Cordon
+	Region        string                 `protobuf:"bytes,710,opt,name=region,proto3" json:"region,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_stentor_v1_api_proto_msgTypes[89]
+	mi := &file_stentor_v1_api_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6669,7 +6881,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[89]
+	mi := &file_stentor_v1_api_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6682,7 +6894,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{89}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *NodeStatus) GetName() string {
@@ -6790,6 +7002,13 @@ func (x *NodeStatus) GetCordoned() bool {
 	return false
 }
 
+func (x *NodeStatus) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
 type DiskStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	SizeBytes     uint64                 `protobuf:"varint,1,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
@@ -6801,7 +7020,7 @@ type DiskStatus struct {
 
 func (x *DiskStatus) Reset() {
 	*x = DiskStatus{}
-	mi := &file_stentor_v1_api_proto_msgTypes[90]
+	mi := &file_stentor_v1_api_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6813,7 +7032,7 @@ func (x *DiskStatus) String() string {
 func (*DiskStatus) ProtoMessage() {}
 
 func (x *DiskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[90]
+	mi := &file_stentor_v1_api_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6826,7 +7045,7 @@ func (x *DiskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskStatus.ProtoReflect.Descriptor instead.
 func (*DiskStatus) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{90}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *DiskStatus) GetSizeBytes() uint64 {
@@ -6868,17 +7087,19 @@ type ShardStatus struct {
 	VoterIds          []uint32               `protobuf:"varint,12,rep,packed,name=voter_ids,json=voterIds,proto3" json:"voter_ids,omitempty"`
 	LearnerIds        []uint32               `protobuf:"varint,13,rep,packed,name=learner_ids,json=learnerIds,proto3" json:"learner_ids,omitempty"` // broker numbers, in the order of the names
 	FirstSlot         uint32                 `protobuf:"varint,14,opt,name=first_slot,json=firstSlot,proto3" json:"first_slot,omitempty"`
-	EndSlot           uint32                 `protobuf:"varint,15,opt,name=end_slot,json=endSlot,proto3" json:"end_slot,omitempty"`                    // its slots are [first_slot, end_slot)
-	Replicas          []*ReplicaStatus       `protobuf:"bytes,16,rep,name=replicas,proto3" json:"replicas,omitempty"`                                  // in Status: the replicas that responded
-	Parent            uint32                 `protobuf:"varint,480,opt,name=parent,proto3" json:"parent,omitempty"`                                    // the shard that it was split off; 0: none
-	SplittingInto     uint32                 `protobuf:"varint,481,opt,name=splitting_into,json=splittingInto,proto3" json:"splitting_into,omitempty"` // the child of a split that is under way; 0: none
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	EndSlot           uint32                 `protobuf:"varint,15,opt,name=end_slot,json=endSlot,proto3" json:"end_slot,omitempty"` // its slots are [first_slot, end_slot)
+	Replicas          []*ReplicaStatus       `protobuf:"bytes,16,rep,name=replicas,proto3" json:"replicas,omitempty"`               // in Status: the replicas that responded
+	Parent            uint32                 `protobuf:"varint,480,opt,name=parent,proto3" json:"parent,omitempty"`                 // the shard that it was split off; 0: none
+	// With a standby region: the age of the oldest committed entry that none of its replicas has.
+	StandbyLagMs  *uint64 `protobuf:"varint,710,opt,name=standby_lag_ms,json=standbyLagMs,proto3,oneof" json:"standby_lag_ms,omitempty"`
+	SplittingInto uint32  `protobuf:"varint,481,opt,name=splitting_into,json=splittingInto,proto3" json:"splitting_into,omitempty"` // the child of a split that is under way; 0: none
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ShardStatus) Reset() {
 	*x = ShardStatus{}
-	mi := &file_stentor_v1_api_proto_msgTypes[91]
+	mi := &file_stentor_v1_api_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6890,7 +7111,7 @@ func (x *ShardStatus) String() string {
 func (*ShardStatus) ProtoMessage() {}
 
 func (x *ShardStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[91]
+	mi := &file_stentor_v1_api_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6903,7 +7124,7 @@ func (x *ShardStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatus.ProtoReflect.Descriptor instead.
 func (*ShardStatus) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{91}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ShardStatus) GetShard() uint32 {
@@ -7039,6 +7260,13 @@ func (x *ShardStatus) GetParent() uint32 {
 	return 0
 }
 
+func (x *ShardStatus) GetStandbyLagMs() uint64 {
+	if x != nil && x.StandbyLagMs != nil {
+		return *x.StandbyLagMs
+	}
+	return 0
+}
+
 func (x *ShardStatus) GetSplittingInto() uint32 {
 	if x != nil {
 		return x.SplittingInto
@@ -7057,7 +7285,7 @@ type ReplicaStatus struct {
 
 func (x *ReplicaStatus) Reset() {
 	*x = ReplicaStatus{}
-	mi := &file_stentor_v1_api_proto_msgTypes[92]
+	mi := &file_stentor_v1_api_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7069,7 +7297,7 @@ func (x *ReplicaStatus) String() string {
 func (*ReplicaStatus) ProtoMessage() {}
 
 func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[92]
+	mi := &file_stentor_v1_api_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7082,7 +7310,7 @@ func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaStatus.ProtoReflect.Descriptor instead.
 func (*ReplicaStatus) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{92}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ReplicaStatus) GetBroker() string {
@@ -7117,13 +7345,14 @@ type StatusResponse struct {
 	RestoringApps    []string               `protobuf:"bytes,640,rep,name=restoring_apps,json=restoringApps,proto3" json:"restoring_apps,omitempty"` // the same for single apps
 	FrozenApps       []string               `protobuf:"bytes,660,rep,name=frozen_apps,json=frozenApps,proto3" json:"frozen_apps,omitempty"`          // see FreezeApp
 	TimeMs           uint64                 `protobuf:"varint,6,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`                       // the responding broker's clock
+	Regions          *Regions               `protobuf:"bytes,710,opt,name=regions,proto3" json:"regions,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[93]
+	mi := &file_stentor_v1_api_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7135,7 +7364,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[93]
+	mi := &file_stentor_v1_api_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7148,7 +7377,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{93}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *StatusResponse) GetClusterId() string {
@@ -7214,6 +7443,13 @@ func (x *StatusResponse) GetTimeMs() uint64 {
 	return 0
 }
 
+func (x *StatusResponse) GetRegions() *Regions {
+	if x != nil {
+		return x.Regions
+	}
+	return nil
+}
+
 // A fault that a node has observed.
 type NodeFault struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -7227,7 +7463,7 @@ type NodeFault struct {
 
 func (x *NodeFault) Reset() {
 	*x = NodeFault{}
-	mi := &file_stentor_v1_api_proto_msgTypes[94]
+	mi := &file_stentor_v1_api_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7239,7 +7475,7 @@ func (x *NodeFault) String() string {
 func (*NodeFault) ProtoMessage() {}
 
 func (x *NodeFault) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[94]
+	mi := &file_stentor_v1_api_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7252,7 +7488,7 @@ func (x *NodeFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFault.ProtoReflect.Descriptor instead.
 func (*NodeFault) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{94}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *NodeFault) GetKind() string {
@@ -7286,7 +7522,7 @@ type CordonRequest struct {
 
 func (x *CordonRequest) Reset() {
 	*x = CordonRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[95]
+	mi := &file_stentor_v1_api_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7298,7 +7534,7 @@ func (x *CordonRequest) String() string {
 func (*CordonRequest) ProtoMessage() {}
 
 func (x *CordonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[95]
+	mi := &file_stentor_v1_api_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7311,7 +7547,7 @@ func (x *CordonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CordonRequest.ProtoReflect.Descriptor instead.
 func (*CordonRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{95}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *CordonRequest) GetBroker() string {
@@ -7337,7 +7573,7 @@ type CordonResponse struct {
 
 func (x *CordonResponse) Reset() {
 	*x = CordonResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[96]
+	mi := &file_stentor_v1_api_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7349,7 +7585,7 @@ func (x *CordonResponse) String() string {
 func (*CordonResponse) ProtoMessage() {}
 
 func (x *CordonResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[96]
+	mi := &file_stentor_v1_api_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7362,7 +7598,7 @@ func (x *CordonResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CordonResponse.ProtoReflect.Descriptor instead.
 func (*CordonResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{96}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *CordonResponse) GetLeaders() uint32 {
@@ -7381,7 +7617,7 @@ type ShardsRequest struct {
 
 func (x *ShardsRequest) Reset() {
 	*x = ShardsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[97]
+	mi := &file_stentor_v1_api_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7393,7 +7629,7 @@ func (x *ShardsRequest) String() string {
 func (*ShardsRequest) ProtoMessage() {}
 
 func (x *ShardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[97]
+	mi := &file_stentor_v1_api_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7406,7 +7642,7 @@ func (x *ShardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardsRequest.ProtoReflect.Descriptor instead.
 func (*ShardsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{97}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ShardsRequest) GetBroker() string {
@@ -7428,7 +7664,7 @@ type ShardsResponse struct {
 
 func (x *ShardsResponse) Reset() {
 	*x = ShardsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[98]
+	mi := &file_stentor_v1_api_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7440,7 +7676,7 @@ func (x *ShardsResponse) String() string {
 func (*ShardsResponse) ProtoMessage() {}
 
 func (x *ShardsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[98]
+	mi := &file_stentor_v1_api_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7453,7 +7689,7 @@ func (x *ShardsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardsResponse.ProtoReflect.Descriptor instead.
 func (*ShardsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{98}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ShardsResponse) GetShards() []*ShardStatus {
@@ -7494,7 +7730,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[99]
+	mi := &file_stentor_v1_api_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7506,7 +7742,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[99]
+	mi := &file_stentor_v1_api_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7519,7 +7755,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{99}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *TransferLeaderRequest) GetShard() uint32 {
@@ -7545,7 +7781,7 @@ type TransferLeaderResponse struct {
 
 func (x *TransferLeaderResponse) Reset() {
 	*x = TransferLeaderResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[100]
+	mi := &file_stentor_v1_api_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7557,7 +7793,7 @@ func (x *TransferLeaderResponse) String() string {
 func (*TransferLeaderResponse) ProtoMessage() {}
 
 func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[100]
+	mi := &file_stentor_v1_api_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7570,7 +7806,7 @@ func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{100}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *TransferLeaderResponse) GetLeader() string {
@@ -7590,7 +7826,7 @@ type VerifyLocalRequest struct {
 
 func (x *VerifyLocalRequest) Reset() {
 	*x = VerifyLocalRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[101]
+	mi := &file_stentor_v1_api_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7602,7 +7838,7 @@ func (x *VerifyLocalRequest) String() string {
 func (*VerifyLocalRequest) ProtoMessage() {}
 
 func (x *VerifyLocalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[101]
+	mi := &file_stentor_v1_api_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7615,7 +7851,7 @@ func (x *VerifyLocalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyLocalRequest.ProtoReflect.Descriptor instead.
 func (*VerifyLocalRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{101}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *VerifyLocalRequest) GetAt() []*ShardPosition {
@@ -7644,7 +7880,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[102]
+	mi := &file_stentor_v1_api_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7656,7 +7892,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[102]
+	mi := &file_stentor_v1_api_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7669,7 +7905,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{102}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ScrubRequest) GetForce() bool {
@@ -7709,7 +7945,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[103]
+	mi := &file_stentor_v1_api_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7721,7 +7957,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[103]
+	mi := &file_stentor_v1_api_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7734,7 +7970,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{103}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ScrubResponse) GetBrokers() []*ScrubBacklog {
@@ -7758,7 +7994,7 @@ type ScrubBacklog struct {
 
 func (x *ScrubBacklog) Reset() {
 	*x = ScrubBacklog{}
-	mi := &file_stentor_v1_api_proto_msgTypes[104]
+	mi := &file_stentor_v1_api_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7770,7 +8006,7 @@ func (x *ScrubBacklog) String() string {
 func (*ScrubBacklog) ProtoMessage() {}
 
 func (x *ScrubBacklog) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[104]
+	mi := &file_stentor_v1_api_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7783,7 +8019,7 @@ func (x *ScrubBacklog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubBacklog.ProtoReflect.Descriptor instead.
 func (*ScrubBacklog) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{104}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ScrubBacklog) GetName() string {
@@ -7838,7 +8074,7 @@ type ShardPosition struct {
 
 func (x *ShardPosition) Reset() {
 	*x = ShardPosition{}
-	mi := &file_stentor_v1_api_proto_msgTypes[105]
+	mi := &file_stentor_v1_api_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7850,7 +8086,7 @@ func (x *ShardPosition) String() string {
 func (*ShardPosition) ProtoMessage() {}
 
 func (x *ShardPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[105]
+	mi := &file_stentor_v1_api_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7863,7 +8099,7 @@ func (x *ShardPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardPosition.ProtoReflect.Descriptor instead.
 func (*ShardPosition) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{105}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ShardPosition) GetShard() uint32 {
@@ -7894,7 +8130,7 @@ type ReplicaReport struct {
 
 func (x *ReplicaReport) Reset() {
 	*x = ReplicaReport{}
-	mi := &file_stentor_v1_api_proto_msgTypes[106]
+	mi := &file_stentor_v1_api_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7906,7 +8142,7 @@ func (x *ReplicaReport) String() string {
 func (*ReplicaReport) ProtoMessage() {}
 
 func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[106]
+	mi := &file_stentor_v1_api_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7919,7 +8155,7 @@ func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaReport.ProtoReflect.Descriptor instead.
 func (*ReplicaReport) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{106}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ReplicaReport) GetShard() uint32 {
@@ -7976,7 +8212,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_stentor_v1_api_proto_msgTypes[107]
+	mi := &file_stentor_v1_api_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7988,7 +8224,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[107]
+	mi := &file_stentor_v1_api_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8001,7 +8237,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{107}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *Problem) GetKind() string {
@@ -8044,7 +8280,7 @@ type VerifyLocalResponse struct {
 
 func (x *VerifyLocalResponse) Reset() {
 	*x = VerifyLocalResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[108]
+	mi := &file_stentor_v1_api_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8056,7 +8292,7 @@ func (x *VerifyLocalResponse) String() string {
 func (*VerifyLocalResponse) ProtoMessage() {}
 
 func (x *VerifyLocalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[108]
+	mi := &file_stentor_v1_api_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8069,7 +8305,7 @@ func (x *VerifyLocalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyLocalResponse.ProtoReflect.Descriptor instead.
 func (*VerifyLocalResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{108}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *VerifyLocalResponse) GetNode() string {
@@ -8108,7 +8344,7 @@ type GetAppConfigRequest struct {
 
 func (x *GetAppConfigRequest) Reset() {
 	*x = GetAppConfigRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[109]
+	mi := &file_stentor_v1_api_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8120,7 +8356,7 @@ func (x *GetAppConfigRequest) String() string {
 func (*GetAppConfigRequest) ProtoMessage() {}
 
 func (x *GetAppConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[109]
+	mi := &file_stentor_v1_api_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8133,7 +8369,7 @@ func (x *GetAppConfigRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAppConfigRequest.ProtoReflect.Descriptor instead.
 func (*GetAppConfigRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{109}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{113}
 }
 
 // Refused with MALFORMED, with OPERATOR_ONLY for a change of `limits`, and with NOT_BUILT below apply level 5.
@@ -8146,7 +8382,7 @@ type SetAppConfigRequest struct {
 
 func (x *SetAppConfigRequest) Reset() {
 	*x = SetAppConfigRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[110]
+	mi := &file_stentor_v1_api_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8158,7 +8394,7 @@ func (x *SetAppConfigRequest) String() string {
 func (*SetAppConfigRequest) ProtoMessage() {}
 
 func (x *SetAppConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[110]
+	mi := &file_stentor_v1_api_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8171,7 +8407,7 @@ func (x *SetAppConfigRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAppConfigRequest.ProtoReflect.Descriptor instead.
 func (*SetAppConfigRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{110}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *SetAppConfigRequest) GetConfig() *AppConfig {
@@ -8194,7 +8430,7 @@ type AppConfig struct {
 
 func (x *AppConfig) Reset() {
 	*x = AppConfig{}
-	mi := &file_stentor_v1_api_proto_msgTypes[111]
+	mi := &file_stentor_v1_api_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8206,7 +8442,7 @@ func (x *AppConfig) String() string {
 func (*AppConfig) ProtoMessage() {}
 
 func (x *AppConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[111]
+	mi := &file_stentor_v1_api_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8219,7 +8455,7 @@ func (x *AppConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppConfig.ProtoReflect.Descriptor instead.
 func (*AppConfig) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{111}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *AppConfig) GetPolicy() *Policy {
@@ -8259,7 +8495,7 @@ type EncryptionPolicy struct {
 
 func (x *EncryptionPolicy) Reset() {
 	*x = EncryptionPolicy{}
-	mi := &file_stentor_v1_api_proto_msgTypes[112]
+	mi := &file_stentor_v1_api_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8271,7 +8507,7 @@ func (x *EncryptionPolicy) String() string {
 func (*EncryptionPolicy) ProtoMessage() {}
 
 func (x *EncryptionPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[112]
+	mi := &file_stentor_v1_api_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8284,7 +8520,7 @@ func (x *EncryptionPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EncryptionPolicy.ProtoReflect.Descriptor instead.
 func (*EncryptionPolicy) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{112}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *EncryptionPolicy) GetMode() EncryptionMode {
@@ -8327,7 +8563,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_stentor_v1_api_proto_msgTypes[113]
+	mi := &file_stentor_v1_api_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8339,7 +8575,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[113]
+	mi := &file_stentor_v1_api_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8352,7 +8588,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{113}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *Policy) GetBackendCreatesGroups() bool {
@@ -8512,7 +8748,7 @@ type TokenRules struct {
 
 func (x *TokenRules) Reset() {
 	*x = TokenRules{}
-	mi := &file_stentor_v1_api_proto_msgTypes[114]
+	mi := &file_stentor_v1_api_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8524,7 +8760,7 @@ func (x *TokenRules) String() string {
 func (*TokenRules) ProtoMessage() {}
 
 func (x *TokenRules) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[114]
+	mi := &file_stentor_v1_api_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8537,7 +8773,7 @@ func (x *TokenRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenRules.ProtoReflect.Descriptor instead.
 func (*TokenRules) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{114}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *TokenRules) GetIssuer() string {
@@ -8631,7 +8867,7 @@ type AppLimits struct {
 
 func (x *AppLimits) Reset() {
 	*x = AppLimits{}
-	mi := &file_stentor_v1_api_proto_msgTypes[115]
+	mi := &file_stentor_v1_api_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8643,7 +8879,7 @@ func (x *AppLimits) String() string {
 func (*AppLimits) ProtoMessage() {}
 
 func (x *AppLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[115]
+	mi := &file_stentor_v1_api_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8656,7 +8892,7 @@ func (x *AppLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppLimits.ProtoReflect.Descriptor instead.
 func (*AppLimits) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{115}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *AppLimits) GetStorageBytes() uint64 {
@@ -8705,7 +8941,7 @@ type Safeguards struct {
 
 func (x *Safeguards) Reset() {
 	*x = Safeguards{}
-	mi := &file_stentor_v1_api_proto_msgTypes[116]
+	mi := &file_stentor_v1_api_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8717,7 +8953,7 @@ func (x *Safeguards) String() string {
 func (*Safeguards) ProtoMessage() {}
 
 func (x *Safeguards) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[116]
+	mi := &file_stentor_v1_api_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8730,7 +8966,7 @@ func (x *Safeguards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Safeguards.ProtoReflect.Descriptor instead.
 func (*Safeguards) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{116}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *Safeguards) GetIsolateApps() bool {
@@ -8755,7 +8991,7 @@ type GetSafeguardsRequest struct {
 
 func (x *GetSafeguardsRequest) Reset() {
 	*x = GetSafeguardsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[117]
+	mi := &file_stentor_v1_api_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8767,7 +9003,7 @@ func (x *GetSafeguardsRequest) String() string {
 func (*GetSafeguardsRequest) ProtoMessage() {}
 
 func (x *GetSafeguardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[117]
+	mi := &file_stentor_v1_api_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8780,7 +9016,7 @@ func (x *GetSafeguardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSafeguardsRequest.ProtoReflect.Descriptor instead.
 func (*GetSafeguardsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{117}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{121}
 }
 
 // An unset field stays as it is. Refused with NO_OPERATOR, and with NOT_BUILT below apply level 5.
@@ -8794,7 +9030,7 @@ type SetSafeguardsRequest struct {
 
 func (x *SetSafeguardsRequest) Reset() {
 	*x = SetSafeguardsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[118]
+	mi := &file_stentor_v1_api_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8806,7 +9042,7 @@ func (x *SetSafeguardsRequest) String() string {
 func (*SetSafeguardsRequest) ProtoMessage() {}
 
 func (x *SetSafeguardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[118]
+	mi := &file_stentor_v1_api_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8819,7 +9055,7 @@ func (x *SetSafeguardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSafeguardsRequest.ProtoReflect.Descriptor instead.
 func (*SetSafeguardsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{118}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *SetSafeguardsRequest) GetIsolateApps() bool {
@@ -8849,7 +9085,7 @@ type SuspendUserRequest struct {
 
 func (x *SuspendUserRequest) Reset() {
 	*x = SuspendUserRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[119]
+	mi := &file_stentor_v1_api_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8861,7 +9097,7 @@ func (x *SuspendUserRequest) String() string {
 func (*SuspendUserRequest) ProtoMessage() {}
 
 func (x *SuspendUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[119]
+	mi := &file_stentor_v1_api_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8874,7 +9110,7 @@ func (x *SuspendUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuspendUserRequest.ProtoReflect.Descriptor instead.
 func (*SuspendUserRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{119}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *SuspendUserRequest) GetUser() string {
@@ -8907,7 +9143,7 @@ type SuspendUserResponse struct {
 
 func (x *SuspendUserResponse) Reset() {
 	*x = SuspendUserResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[120]
+	mi := &file_stentor_v1_api_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8919,7 +9155,7 @@ func (x *SuspendUserResponse) String() string {
 func (*SuspendUserResponse) ProtoMessage() {}
 
 func (x *SuspendUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[120]
+	mi := &file_stentor_v1_api_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8932,7 +9168,7 @@ func (x *SuspendUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuspendUserResponse.ProtoReflect.Descriptor instead.
 func (*SuspendUserResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{120}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *SuspendUserResponse) GetSuspension() *Suspension {
@@ -8953,7 +9189,7 @@ type Suspension struct {
 
 func (x *Suspension) Reset() {
 	*x = Suspension{}
-	mi := &file_stentor_v1_api_proto_msgTypes[121]
+	mi := &file_stentor_v1_api_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8965,7 +9201,7 @@ func (x *Suspension) String() string {
 func (*Suspension) ProtoMessage() {}
 
 func (x *Suspension) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[121]
+	mi := &file_stentor_v1_api_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8978,7 +9214,7 @@ func (x *Suspension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspension.ProtoReflect.Descriptor instead.
 func (*Suspension) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{121}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *Suspension) GetUser() string {
@@ -9013,7 +9249,7 @@ type ListSuspensionsRequest struct {
 
 func (x *ListSuspensionsRequest) Reset() {
 	*x = ListSuspensionsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[122]
+	mi := &file_stentor_v1_api_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9025,7 +9261,7 @@ func (x *ListSuspensionsRequest) String() string {
 func (*ListSuspensionsRequest) ProtoMessage() {}
 
 func (x *ListSuspensionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[122]
+	mi := &file_stentor_v1_api_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9038,7 +9274,7 @@ func (x *ListSuspensionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSuspensionsRequest.ProtoReflect.Descriptor instead.
 func (*ListSuspensionsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{122}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ListSuspensionsRequest) GetUser() string {
@@ -9072,7 +9308,7 @@ type ListSuspensionsResponse struct {
 
 func (x *ListSuspensionsResponse) Reset() {
 	*x = ListSuspensionsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[123]
+	mi := &file_stentor_v1_api_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9084,7 +9320,7 @@ func (x *ListSuspensionsResponse) String() string {
 func (*ListSuspensionsResponse) ProtoMessage() {}
 
 func (x *ListSuspensionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[123]
+	mi := &file_stentor_v1_api_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9097,7 +9333,7 @@ func (x *ListSuspensionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSuspensionsResponse.ProtoReflect.Descriptor instead.
 func (*ListSuspensionsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{123}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ListSuspensionsResponse) GetSuspensions() []*Suspension {
@@ -9126,7 +9362,7 @@ type ListUsersRequest struct {
 
 func (x *ListUsersRequest) Reset() {
 	*x = ListUsersRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[124]
+	mi := &file_stentor_v1_api_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9138,7 +9374,7 @@ func (x *ListUsersRequest) String() string {
 func (*ListUsersRequest) ProtoMessage() {}
 
 func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[124]
+	mi := &file_stentor_v1_api_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9151,7 +9387,7 @@ func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersRequest.ProtoReflect.Descriptor instead.
 func (*ListUsersRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{124}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ListUsersRequest) GetPrefix() string {
@@ -9185,7 +9421,7 @@ type ListUsersResponse struct {
 
 func (x *ListUsersResponse) Reset() {
 	*x = ListUsersResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[125]
+	mi := &file_stentor_v1_api_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9197,7 +9433,7 @@ func (x *ListUsersResponse) String() string {
 func (*ListUsersResponse) ProtoMessage() {}
 
 func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[125]
+	mi := &file_stentor_v1_api_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9210,7 +9446,7 @@ func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersResponse.ProtoReflect.Descriptor instead.
 func (*ListUsersResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{125}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ListUsersResponse) GetUsers() []*ListedUser {
@@ -9238,7 +9474,7 @@ type ListedUser struct {
 
 func (x *ListedUser) Reset() {
 	*x = ListedUser{}
-	mi := &file_stentor_v1_api_proto_msgTypes[126]
+	mi := &file_stentor_v1_api_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9250,7 +9486,7 @@ func (x *ListedUser) String() string {
 func (*ListedUser) ProtoMessage() {}
 
 func (x *ListedUser) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[126]
+	mi := &file_stentor_v1_api_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9263,7 +9499,7 @@ func (x *ListedUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedUser.ProtoReflect.Descriptor instead.
 func (*ListedUser) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{126}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *ListedUser) GetUser() string {
@@ -9297,7 +9533,7 @@ type GetHoldRequest struct {
 
 func (x *GetHoldRequest) Reset() {
 	*x = GetHoldRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[127]
+	mi := &file_stentor_v1_api_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9309,7 +9545,7 @@ func (x *GetHoldRequest) String() string {
 func (*GetHoldRequest) ProtoMessage() {}
 
 func (x *GetHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[127]
+	mi := &file_stentor_v1_api_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9322,7 +9558,7 @@ func (x *GetHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHoldRequest.ProtoReflect.Descriptor instead.
 func (*GetHoldRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{127}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *GetHoldRequest) GetConversation() string {
@@ -9343,7 +9579,7 @@ type GetHoldResponse struct {
 
 func (x *GetHoldResponse) Reset() {
 	*x = GetHoldResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[128]
+	mi := &file_stentor_v1_api_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9355,7 +9591,7 @@ func (x *GetHoldResponse) String() string {
 func (*GetHoldResponse) ProtoMessage() {}
 
 func (x *GetHoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[128]
+	mi := &file_stentor_v1_api_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9368,7 +9604,7 @@ func (x *GetHoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHoldResponse.ProtoReflect.Descriptor instead.
 func (*GetHoldResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{128}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *GetHoldResponse) GetHeld() bool {
@@ -9409,7 +9645,7 @@ type Rates struct {
 
 func (x *Rates) Reset() {
 	*x = Rates{}
-	mi := &file_stentor_v1_api_proto_msgTypes[129]
+	mi := &file_stentor_v1_api_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9421,7 +9657,7 @@ func (x *Rates) String() string {
 func (*Rates) ProtoMessage() {}
 
 func (x *Rates) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[129]
+	mi := &file_stentor_v1_api_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9434,7 +9670,7 @@ func (x *Rates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rates.ProtoReflect.Descriptor instead.
 func (*Rates) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{129}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *Rates) GetSends() *RateLimit {
@@ -9504,7 +9740,7 @@ type RateLimit struct {
 
 func (x *RateLimit) Reset() {
 	*x = RateLimit{}
-	mi := &file_stentor_v1_api_proto_msgTypes[130]
+	mi := &file_stentor_v1_api_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9516,7 +9752,7 @@ func (x *RateLimit) String() string {
 func (*RateLimit) ProtoMessage() {}
 
 func (x *RateLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[130]
+	mi := &file_stentor_v1_api_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9529,7 +9765,7 @@ func (x *RateLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RateLimit.ProtoReflect.Descriptor instead.
 func (*RateLimit) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{130}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *RateLimit) GetPerMinute() uint64 {
@@ -9555,7 +9791,7 @@ type GetAppUsageRequest struct {
 
 func (x *GetAppUsageRequest) Reset() {
 	*x = GetAppUsageRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[131]
+	mi := &file_stentor_v1_api_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9567,7 +9803,7 @@ func (x *GetAppUsageRequest) String() string {
 func (*GetAppUsageRequest) ProtoMessage() {}
 
 func (x *GetAppUsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[131]
+	mi := &file_stentor_v1_api_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9580,7 +9816,7 @@ func (x *GetAppUsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAppUsageRequest.ProtoReflect.Descriptor instead.
 func (*GetAppUsageRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{131}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{135}
 }
 
 type AppUsage struct {
@@ -9595,7 +9831,7 @@ type AppUsage struct {
 
 func (x *AppUsage) Reset() {
 	*x = AppUsage{}
-	mi := &file_stentor_v1_api_proto_msgTypes[132]
+	mi := &file_stentor_v1_api_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9607,7 +9843,7 @@ func (x *AppUsage) String() string {
 func (*AppUsage) ProtoMessage() {}
 
 func (x *AppUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[132]
+	mi := &file_stentor_v1_api_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9620,7 +9856,7 @@ func (x *AppUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppUsage.ProtoReflect.Descriptor instead.
 func (*AppUsage) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{132}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *AppUsage) GetStorageBytes() uint64 {
@@ -9664,7 +9900,7 @@ type RequestContactRequest struct {
 
 func (x *RequestContactRequest) Reset() {
 	*x = RequestContactRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[133]
+	mi := &file_stentor_v1_api_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9676,7 +9912,7 @@ func (x *RequestContactRequest) String() string {
 func (*RequestContactRequest) ProtoMessage() {}
 
 func (x *RequestContactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[133]
+	mi := &file_stentor_v1_api_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9689,7 +9925,7 @@ func (x *RequestContactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestContactRequest.ProtoReflect.Descriptor instead.
 func (*RequestContactRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{133}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *RequestContactRequest) GetUser() string {
@@ -9725,7 +9961,7 @@ type AnswerContactRequest struct {
 
 func (x *AnswerContactRequest) Reset() {
 	*x = AnswerContactRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[134]
+	mi := &file_stentor_v1_api_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9737,7 +9973,7 @@ func (x *AnswerContactRequest) String() string {
 func (*AnswerContactRequest) ProtoMessage() {}
 
 func (x *AnswerContactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[134]
+	mi := &file_stentor_v1_api_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9750,7 +9986,7 @@ func (x *AnswerContactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerContactRequest.ProtoReflect.Descriptor instead.
 func (*AnswerContactRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{134}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *AnswerContactRequest) GetUser() string {
@@ -9784,7 +10020,7 @@ type RemoveContactRequest struct {
 
 func (x *RemoveContactRequest) Reset() {
 	*x = RemoveContactRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[135]
+	mi := &file_stentor_v1_api_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9796,7 +10032,7 @@ func (x *RemoveContactRequest) String() string {
 func (*RemoveContactRequest) ProtoMessage() {}
 
 func (x *RemoveContactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[135]
+	mi := &file_stentor_v1_api_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9809,7 +10045,7 @@ func (x *RemoveContactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveContactRequest.ProtoReflect.Descriptor instead.
 func (*RemoveContactRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{135}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *RemoveContactRequest) GetUser() string {
@@ -9835,7 +10071,7 @@ type ContactResponse struct {
 
 func (x *ContactResponse) Reset() {
 	*x = ContactResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[136]
+	mi := &file_stentor_v1_api_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9847,7 +10083,7 @@ func (x *ContactResponse) String() string {
 func (*ContactResponse) ProtoMessage() {}
 
 func (x *ContactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[136]
+	mi := &file_stentor_v1_api_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9860,7 +10096,7 @@ func (x *ContactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContactResponse.ProtoReflect.Descriptor instead.
 func (*ContactResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{136}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{140}
 }
 
 type ListContactsRequest struct {
@@ -9875,7 +10111,7 @@ type ListContactsRequest struct {
 
 func (x *ListContactsRequest) Reset() {
 	*x = ListContactsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[137]
+	mi := &file_stentor_v1_api_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9887,7 +10123,7 @@ func (x *ListContactsRequest) String() string {
 func (*ListContactsRequest) ProtoMessage() {}
 
 func (x *ListContactsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[137]
+	mi := &file_stentor_v1_api_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9900,7 +10136,7 @@ func (x *ListContactsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListContactsRequest.ProtoReflect.Descriptor instead.
 func (*ListContactsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{137}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ListContactsRequest) GetOwner() string {
@@ -9941,7 +10177,7 @@ type ListContactsResponse struct {
 
 func (x *ListContactsResponse) Reset() {
 	*x = ListContactsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[138]
+	mi := &file_stentor_v1_api_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9953,7 +10189,7 @@ func (x *ListContactsResponse) String() string {
 func (*ListContactsResponse) ProtoMessage() {}
 
 func (x *ListContactsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[138]
+	mi := &file_stentor_v1_api_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9966,7 +10202,7 @@ func (x *ListContactsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListContactsResponse.ProtoReflect.Descriptor instead.
 func (*ListContactsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{138}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ListContactsResponse) GetContacts() []*Contact {
@@ -9994,7 +10230,7 @@ type Contact struct {
 
 func (x *Contact) Reset() {
 	*x = Contact{}
-	mi := &file_stentor_v1_api_proto_msgTypes[139]
+	mi := &file_stentor_v1_api_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10006,7 +10242,7 @@ func (x *Contact) String() string {
 func (*Contact) ProtoMessage() {}
 
 func (x *Contact) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[139]
+	mi := &file_stentor_v1_api_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10019,7 +10255,7 @@ func (x *Contact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Contact.ProtoReflect.Descriptor instead.
 func (*Contact) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{139}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *Contact) GetUser() string {
@@ -10054,7 +10290,7 @@ type ListInvitationsRequest struct {
 
 func (x *ListInvitationsRequest) Reset() {
 	*x = ListInvitationsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[140]
+	mi := &file_stentor_v1_api_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10066,7 +10302,7 @@ func (x *ListInvitationsRequest) String() string {
 func (*ListInvitationsRequest) ProtoMessage() {}
 
 func (x *ListInvitationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[140]
+	mi := &file_stentor_v1_api_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10079,7 +10315,7 @@ func (x *ListInvitationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitationsRequest.ProtoReflect.Descriptor instead.
 func (*ListInvitationsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{140}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ListInvitationsRequest) GetAfter() string {
@@ -10114,7 +10350,7 @@ type ListInvitationsResponse struct {
 
 func (x *ListInvitationsResponse) Reset() {
 	*x = ListInvitationsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[141]
+	mi := &file_stentor_v1_api_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10126,7 +10362,7 @@ func (x *ListInvitationsResponse) String() string {
 func (*ListInvitationsResponse) ProtoMessage() {}
 
 func (x *ListInvitationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[141]
+	mi := &file_stentor_v1_api_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10139,7 +10375,7 @@ func (x *ListInvitationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitationsResponse.ProtoReflect.Descriptor instead.
 func (*ListInvitationsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{141}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ListInvitationsResponse) GetInvitations() []*ReceivedInvitation {
@@ -10175,7 +10411,7 @@ type ReceivedInvitation struct {
 
 func (x *ReceivedInvitation) Reset() {
 	*x = ReceivedInvitation{}
-	mi := &file_stentor_v1_api_proto_msgTypes[142]
+	mi := &file_stentor_v1_api_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10187,7 +10423,7 @@ func (x *ReceivedInvitation) String() string {
 func (*ReceivedInvitation) ProtoMessage() {}
 
 func (x *ReceivedInvitation) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[142]
+	mi := &file_stentor_v1_api_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10200,7 +10436,7 @@ func (x *ReceivedInvitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceivedInvitation.ProtoReflect.Descriptor instead.
 func (*ReceivedInvitation) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{142}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ReceivedInvitation) GetConversation() string {
@@ -10242,7 +10478,7 @@ type AnswerInvitationRequest struct {
 
 func (x *AnswerInvitationRequest) Reset() {
 	*x = AnswerInvitationRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[143]
+	mi := &file_stentor_v1_api_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10254,7 +10490,7 @@ func (x *AnswerInvitationRequest) String() string {
 func (*AnswerInvitationRequest) ProtoMessage() {}
 
 func (x *AnswerInvitationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[143]
+	mi := &file_stentor_v1_api_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10267,7 +10503,7 @@ func (x *AnswerInvitationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerInvitationRequest.ProtoReflect.Descriptor instead.
 func (*AnswerInvitationRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{143}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *AnswerInvitationRequest) GetConversation() string {
@@ -10293,7 +10529,7 @@ type AnswerInvitationResponse struct {
 
 func (x *AnswerInvitationResponse) Reset() {
 	*x = AnswerInvitationResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[144]
+	mi := &file_stentor_v1_api_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10305,7 +10541,7 @@ func (x *AnswerInvitationResponse) String() string {
 func (*AnswerInvitationResponse) ProtoMessage() {}
 
 func (x *AnswerInvitationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[144]
+	mi := &file_stentor_v1_api_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10318,7 +10554,7 @@ func (x *AnswerInvitationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerInvitationResponse.ProtoReflect.Descriptor instead.
 func (*AnswerInvitationResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{144}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *AnswerInvitationResponse) GetSeq() uint64 {
@@ -10339,7 +10575,7 @@ type WithdrawInvitationRequest struct {
 
 func (x *WithdrawInvitationRequest) Reset() {
 	*x = WithdrawInvitationRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[145]
+	mi := &file_stentor_v1_api_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10351,7 +10587,7 @@ func (x *WithdrawInvitationRequest) String() string {
 func (*WithdrawInvitationRequest) ProtoMessage() {}
 
 func (x *WithdrawInvitationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[145]
+	mi := &file_stentor_v1_api_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10364,7 +10600,7 @@ func (x *WithdrawInvitationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawInvitationRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawInvitationRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{145}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *WithdrawInvitationRequest) GetConversation() string {
@@ -10389,7 +10625,7 @@ type WithdrawInvitationResponse struct {
 
 func (x *WithdrawInvitationResponse) Reset() {
 	*x = WithdrawInvitationResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[146]
+	mi := &file_stentor_v1_api_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10401,7 +10637,7 @@ func (x *WithdrawInvitationResponse) String() string {
 func (*WithdrawInvitationResponse) ProtoMessage() {}
 
 func (x *WithdrawInvitationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[146]
+	mi := &file_stentor_v1_api_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10414,7 +10650,7 @@ func (x *WithdrawInvitationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawInvitationResponse.ProtoReflect.Descriptor instead.
 func (*WithdrawInvitationResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{146}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{150}
 }
 
 // Needs the invite permission (PERMISSION_DENIED).
@@ -10429,7 +10665,7 @@ type ListInvitedRequest struct {
 
 func (x *ListInvitedRequest) Reset() {
 	*x = ListInvitedRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[147]
+	mi := &file_stentor_v1_api_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10441,7 +10677,7 @@ func (x *ListInvitedRequest) String() string {
 func (*ListInvitedRequest) ProtoMessage() {}
 
 func (x *ListInvitedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[147]
+	mi := &file_stentor_v1_api_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10454,7 +10690,7 @@ func (x *ListInvitedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitedRequest.ProtoReflect.Descriptor instead.
 func (*ListInvitedRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{147}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ListInvitedRequest) GetConversation() string {
@@ -10488,7 +10724,7 @@ type ListInvitedResponse struct {
 
 func (x *ListInvitedResponse) Reset() {
 	*x = ListInvitedResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[148]
+	mi := &file_stentor_v1_api_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10500,7 +10736,7 @@ func (x *ListInvitedResponse) String() string {
 func (*ListInvitedResponse) ProtoMessage() {}
 
 func (x *ListInvitedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[148]
+	mi := &file_stentor_v1_api_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10513,7 +10749,7 @@ func (x *ListInvitedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitedResponse.ProtoReflect.Descriptor instead.
 func (*ListInvitedResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{148}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ListInvitedResponse) GetUsers() []*InvitedUser {
@@ -10543,7 +10779,7 @@ type InvitedUser struct {
 
 func (x *InvitedUser) Reset() {
 	*x = InvitedUser{}
-	mi := &file_stentor_v1_api_proto_msgTypes[149]
+	mi := &file_stentor_v1_api_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10555,7 +10791,7 @@ func (x *InvitedUser) String() string {
 func (*InvitedUser) ProtoMessage() {}
 
 func (x *InvitedUser) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[149]
+	mi := &file_stentor_v1_api_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10568,7 +10804,7 @@ func (x *InvitedUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvitedUser.ProtoReflect.Descriptor instead.
 func (*InvitedUser) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{149}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *InvitedUser) GetUser() string {
@@ -10617,7 +10853,7 @@ type AnswerMessageRequestRequest struct {
 
 func (x *AnswerMessageRequestRequest) Reset() {
 	*x = AnswerMessageRequestRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[150]
+	mi := &file_stentor_v1_api_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10629,7 +10865,7 @@ func (x *AnswerMessageRequestRequest) String() string {
 func (*AnswerMessageRequestRequest) ProtoMessage() {}
 
 func (x *AnswerMessageRequestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[150]
+	mi := &file_stentor_v1_api_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10642,7 +10878,7 @@ func (x *AnswerMessageRequestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerMessageRequestRequest.ProtoReflect.Descriptor instead.
 func (*AnswerMessageRequestRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{150}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *AnswerMessageRequestRequest) GetConversation() string {
@@ -10667,7 +10903,7 @@ type AnswerMessageRequestResponse struct {
 
 func (x *AnswerMessageRequestResponse) Reset() {
 	*x = AnswerMessageRequestResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[151]
+	mi := &file_stentor_v1_api_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10679,7 +10915,7 @@ func (x *AnswerMessageRequestResponse) String() string {
 func (*AnswerMessageRequestResponse) ProtoMessage() {}
 
 func (x *AnswerMessageRequestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[151]
+	mi := &file_stentor_v1_api_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10692,7 +10928,7 @@ func (x *AnswerMessageRequestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerMessageRequestResponse.ProtoReflect.Descriptor instead.
 func (*AnswerMessageRequestResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{151}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{155}
 }
 
 // Allowed for admins, owners and both users of a direct conversation (PERMISSION_DENIED). Refused with NOT_BUILT below
@@ -10706,7 +10942,7 @@ type ListPinsRequest struct {
 
 func (x *ListPinsRequest) Reset() {
 	*x = ListPinsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[152]
+	mi := &file_stentor_v1_api_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10718,7 +10954,7 @@ func (x *ListPinsRequest) String() string {
 func (*ListPinsRequest) ProtoMessage() {}
 
 func (x *ListPinsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[152]
+	mi := &file_stentor_v1_api_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10731,7 +10967,7 @@ func (x *ListPinsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPinsRequest.ProtoReflect.Descriptor instead.
 func (*ListPinsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{152}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ListPinsRequest) GetConversation() string {
@@ -10750,7 +10986,7 @@ type ListPinsResponse struct {
 
 func (x *ListPinsResponse) Reset() {
 	*x = ListPinsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[153]
+	mi := &file_stentor_v1_api_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10762,7 +10998,7 @@ func (x *ListPinsResponse) String() string {
 func (*ListPinsResponse) ProtoMessage() {}
 
 func (x *ListPinsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[153]
+	mi := &file_stentor_v1_api_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10775,7 +11011,7 @@ func (x *ListPinsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPinsResponse.ProtoReflect.Descriptor instead.
 func (*ListPinsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{153}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *ListPinsResponse) GetPins() []*PinnedMessage {
@@ -10795,7 +11031,7 @@ type PinnedMessage struct {
 
 func (x *PinnedMessage) Reset() {
 	*x = PinnedMessage{}
-	mi := &file_stentor_v1_api_proto_msgTypes[154]
+	mi := &file_stentor_v1_api_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10807,7 +11043,7 @@ func (x *PinnedMessage) String() string {
 func (*PinnedMessage) ProtoMessage() {}
 
 func (x *PinnedMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[154]
+	mi := &file_stentor_v1_api_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10820,7 +11056,7 @@ func (x *PinnedMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PinnedMessage.ProtoReflect.Descriptor instead.
 func (*PinnedMessage) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{154}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *PinnedMessage) GetSeq() uint64 {
@@ -10860,7 +11096,7 @@ type InboxRequest struct {
 
 func (x *InboxRequest) Reset() {
 	*x = InboxRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[155]
+	mi := &file_stentor_v1_api_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10872,7 +11108,7 @@ func (x *InboxRequest) String() string {
 func (*InboxRequest) ProtoMessage() {}
 
 func (x *InboxRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[155]
+	mi := &file_stentor_v1_api_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10885,7 +11121,7 @@ func (x *InboxRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboxRequest.ProtoReflect.Descriptor instead.
 func (*InboxRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{155}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *InboxRequest) GetRequests() bool {
@@ -10963,7 +11199,7 @@ type InboxResponse struct {
 
 func (x *InboxResponse) Reset() {
 	*x = InboxResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[156]
+	mi := &file_stentor_v1_api_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10975,7 +11211,7 @@ func (x *InboxResponse) String() string {
 func (*InboxResponse) ProtoMessage() {}
 
 func (x *InboxResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[156]
+	mi := &file_stentor_v1_api_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10988,7 +11224,7 @@ func (x *InboxResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboxResponse.ProtoReflect.Descriptor instead.
 func (*InboxResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{156}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *InboxResponse) GetEntries() []*InboxEntry {
@@ -11035,7 +11271,7 @@ type InboxEntry struct {
 
 func (x *InboxEntry) Reset() {
 	*x = InboxEntry{}
-	mi := &file_stentor_v1_api_proto_msgTypes[157]
+	mi := &file_stentor_v1_api_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11047,7 +11283,7 @@ func (x *InboxEntry) String() string {
 func (*InboxEntry) ProtoMessage() {}
 
 func (x *InboxEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[157]
+	mi := &file_stentor_v1_api_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11060,7 +11296,7 @@ func (x *InboxEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboxEntry.ProtoReflect.Descriptor instead.
 func (*InboxEntry) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{157}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *InboxEntry) GetConversation() *Conversation {
@@ -11114,7 +11350,7 @@ type CountUnreadRequest struct {
 
 func (x *CountUnreadRequest) Reset() {
 	*x = CountUnreadRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[158]
+	mi := &file_stentor_v1_api_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11126,7 +11362,7 @@ func (x *CountUnreadRequest) String() string {
 func (*CountUnreadRequest) ProtoMessage() {}
 
 func (x *CountUnreadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[158]
+	mi := &file_stentor_v1_api_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11139,7 +11375,7 @@ func (x *CountUnreadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountUnreadRequest.ProtoReflect.Descriptor instead.
 func (*CountUnreadRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{158}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *CountUnreadRequest) GetAllowPartial() bool {
@@ -11163,7 +11399,7 @@ type UnreadTotal struct {
 
 func (x *UnreadTotal) Reset() {
 	*x = UnreadTotal{}
-	mi := &file_stentor_v1_api_proto_msgTypes[159]
+	mi := &file_stentor_v1_api_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11175,7 +11411,7 @@ func (x *UnreadTotal) String() string {
 func (*UnreadTotal) ProtoMessage() {}
 
 func (x *UnreadTotal) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[159]
+	mi := &file_stentor_v1_api_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11188,7 +11424,7 @@ func (x *UnreadTotal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreadTotal.ProtoReflect.Descriptor instead.
 func (*UnreadTotal) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{159}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *UnreadTotal) GetRequests() uint32 {
@@ -11237,7 +11473,7 @@ type DeleteConversationRequest struct {
 
 func (x *DeleteConversationRequest) Reset() {
 	*x = DeleteConversationRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[160]
+	mi := &file_stentor_v1_api_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11249,7 +11485,7 @@ func (x *DeleteConversationRequest) String() string {
 func (*DeleteConversationRequest) ProtoMessage() {}
 
 func (x *DeleteConversationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[160]
+	mi := &file_stentor_v1_api_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11262,7 +11498,7 @@ func (x *DeleteConversationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteConversationRequest.ProtoReflect.Descriptor instead.
 func (*DeleteConversationRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{160}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *DeleteConversationRequest) GetConversation() string {
@@ -11290,7 +11526,7 @@ type DeleteConversationResponse struct {
 
 func (x *DeleteConversationResponse) Reset() {
 	*x = DeleteConversationResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[161]
+	mi := &file_stentor_v1_api_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11302,7 +11538,7 @@ func (x *DeleteConversationResponse) String() string {
 func (*DeleteConversationResponse) ProtoMessage() {}
 
 func (x *DeleteConversationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[161]
+	mi := &file_stentor_v1_api_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11315,7 +11551,7 @@ func (x *DeleteConversationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteConversationResponse.ProtoReflect.Descriptor instead.
 func (*DeleteConversationResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{161}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *DeleteConversationResponse) GetFinished() bool {
@@ -11338,7 +11574,7 @@ type ClearRequest struct {
 
 func (x *ClearRequest) Reset() {
 	*x = ClearRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[162]
+	mi := &file_stentor_v1_api_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11350,7 +11586,7 @@ func (x *ClearRequest) String() string {
 func (*ClearRequest) ProtoMessage() {}
 
 func (x *ClearRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[162]
+	mi := &file_stentor_v1_api_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11363,7 +11599,7 @@ func (x *ClearRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearRequest.ProtoReflect.Descriptor instead.
 func (*ClearRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{162}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *ClearRequest) GetConversation() string {
@@ -11396,7 +11632,7 @@ type ClearResponse struct {
 
 func (x *ClearResponse) Reset() {
 	*x = ClearResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[163]
+	mi := &file_stentor_v1_api_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11408,7 +11644,7 @@ func (x *ClearResponse) String() string {
 func (*ClearResponse) ProtoMessage() {}
 
 func (x *ClearResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[163]
+	mi := &file_stentor_v1_api_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11421,7 +11657,7 @@ func (x *ClearResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearResponse.ProtoReflect.Descriptor instead.
 func (*ClearResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{163}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *ClearResponse) GetClearedSeq() uint64 {
@@ -11443,7 +11679,7 @@ type DeleteForMeRequest struct {
 
 func (x *DeleteForMeRequest) Reset() {
 	*x = DeleteForMeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[164]
+	mi := &file_stentor_v1_api_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11455,7 +11691,7 @@ func (x *DeleteForMeRequest) String() string {
 func (*DeleteForMeRequest) ProtoMessage() {}
 
 func (x *DeleteForMeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[164]
+	mi := &file_stentor_v1_api_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11468,7 +11704,7 @@ func (x *DeleteForMeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteForMeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteForMeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{164}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *DeleteForMeRequest) GetConversation() string {
@@ -11493,7 +11729,7 @@ type DeleteForMeResponse struct {
 
 func (x *DeleteForMeResponse) Reset() {
 	*x = DeleteForMeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[165]
+	mi := &file_stentor_v1_api_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11505,7 +11741,7 @@ func (x *DeleteForMeResponse) String() string {
 func (*DeleteForMeResponse) ProtoMessage() {}
 
 func (x *DeleteForMeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[165]
+	mi := &file_stentor_v1_api_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11518,7 +11754,7 @@ func (x *DeleteForMeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteForMeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteForMeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{165}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{169}
 }
 
 type SignalResponse struct {
@@ -11529,7 +11765,7 @@ type SignalResponse struct {
 
 func (x *SignalResponse) Reset() {
 	*x = SignalResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[166]
+	mi := &file_stentor_v1_api_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11541,7 +11777,7 @@ func (x *SignalResponse) String() string {
 func (*SignalResponse) ProtoMessage() {}
 
 func (x *SignalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[166]
+	mi := &file_stentor_v1_api_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11554,7 +11790,7 @@ func (x *SignalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalResponse.ProtoReflect.Descriptor instead.
 func (*SignalResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{166}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{170}
 }
 
 // A batch has 1 to 500 items (MALFORMED) and is not atomic. It is refused with ADMIN_ONLY for a user's token, and with
@@ -11570,7 +11806,7 @@ type SendBatchRequest struct {
 
 func (x *SendBatchRequest) Reset() {
 	*x = SendBatchRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[167]
+	mi := &file_stentor_v1_api_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11582,7 +11818,7 @@ func (x *SendBatchRequest) String() string {
 func (*SendBatchRequest) ProtoMessage() {}
 
 func (x *SendBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[167]
+	mi := &file_stentor_v1_api_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11595,7 +11831,7 @@ func (x *SendBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendBatchRequest.ProtoReflect.Descriptor instead.
 func (*SendBatchRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{167}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *SendBatchRequest) GetSends() []*BatchSend {
@@ -11629,7 +11865,7 @@ type BatchSend struct {
 
 func (x *BatchSend) Reset() {
 	*x = BatchSend{}
-	mi := &file_stentor_v1_api_proto_msgTypes[168]
+	mi := &file_stentor_v1_api_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11641,7 +11877,7 @@ func (x *BatchSend) String() string {
 func (*BatchSend) ProtoMessage() {}
 
 func (x *BatchSend) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[168]
+	mi := &file_stentor_v1_api_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11654,7 +11890,7 @@ func (x *BatchSend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchSend.ProtoReflect.Descriptor instead.
 func (*BatchSend) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{168}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *BatchSend) GetMessage() *Send {
@@ -11682,7 +11918,7 @@ type DeleteBatchRequest struct {
 
 func (x *DeleteBatchRequest) Reset() {
 	*x = DeleteBatchRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[169]
+	mi := &file_stentor_v1_api_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11694,7 +11930,7 @@ func (x *DeleteBatchRequest) String() string {
 func (*DeleteBatchRequest) ProtoMessage() {}
 
 func (x *DeleteBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[169]
+	mi := &file_stentor_v1_api_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11707,7 +11943,7 @@ func (x *DeleteBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBatchRequest.ProtoReflect.Descriptor instead.
 func (*DeleteBatchRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{169}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *DeleteBatchRequest) GetMessages() []*BatchDelete {
@@ -11734,7 +11970,7 @@ type BatchDelete struct {
 
 func (x *BatchDelete) Reset() {
 	*x = BatchDelete{}
-	mi := &file_stentor_v1_api_proto_msgTypes[170]
+	mi := &file_stentor_v1_api_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11746,7 +11982,7 @@ func (x *BatchDelete) String() string {
 func (*BatchDelete) ProtoMessage() {}
 
 func (x *BatchDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[170]
+	mi := &file_stentor_v1_api_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11759,7 +11995,7 @@ func (x *BatchDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchDelete.ProtoReflect.Descriptor instead.
 func (*BatchDelete) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{170}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *BatchDelete) GetConversation() string {
@@ -11788,7 +12024,7 @@ type ChangeParticipantsRequest struct {
 
 func (x *ChangeParticipantsRequest) Reset() {
 	*x = ChangeParticipantsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[171]
+	mi := &file_stentor_v1_api_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11800,7 +12036,7 @@ func (x *ChangeParticipantsRequest) String() string {
 func (*ChangeParticipantsRequest) ProtoMessage() {}
 
 func (x *ChangeParticipantsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[171]
+	mi := &file_stentor_v1_api_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11813,7 +12049,7 @@ func (x *ChangeParticipantsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeParticipantsRequest.ProtoReflect.Descriptor instead.
 func (*ChangeParticipantsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{171}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *ChangeParticipantsRequest) GetConversation() string {
@@ -11848,7 +12084,7 @@ type ParticipantChange struct {
 
 func (x *ParticipantChange) Reset() {
 	*x = ParticipantChange{}
-	mi := &file_stentor_v1_api_proto_msgTypes[172]
+	mi := &file_stentor_v1_api_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11860,7 +12096,7 @@ func (x *ParticipantChange) String() string {
 func (*ParticipantChange) ProtoMessage() {}
 
 func (x *ParticipantChange) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[172]
+	mi := &file_stentor_v1_api_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11873,7 +12109,7 @@ func (x *ParticipantChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParticipantChange.ProtoReflect.Descriptor instead.
 func (*ParticipantChange) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{172}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *ParticipantChange) GetUser() string {
@@ -11908,7 +12144,7 @@ type BatchResponse struct {
 
 func (x *BatchResponse) Reset() {
 	*x = BatchResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[173]
+	mi := &file_stentor_v1_api_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11920,7 +12156,7 @@ func (x *BatchResponse) String() string {
 func (*BatchResponse) ProtoMessage() {}
 
 func (x *BatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[173]
+	mi := &file_stentor_v1_api_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11933,7 +12169,7 @@ func (x *BatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResponse.ProtoReflect.Descriptor instead.
 func (*BatchResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{173}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *BatchResponse) GetResults() []*BatchResult {
@@ -11960,7 +12196,7 @@ type BatchResult struct {
 
 func (x *BatchResult) Reset() {
 	*x = BatchResult{}
-	mi := &file_stentor_v1_api_proto_msgTypes[174]
+	mi := &file_stentor_v1_api_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11972,7 +12208,7 @@ func (x *BatchResult) String() string {
 func (*BatchResult) ProtoMessage() {}
 
 func (x *BatchResult) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[174]
+	mi := &file_stentor_v1_api_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11985,7 +12221,7 @@ func (x *BatchResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchResult.ProtoReflect.Descriptor instead.
 func (*BatchResult) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{174}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *BatchResult) GetSeq() uint64 {
@@ -12016,7 +12252,7 @@ type ListPublicRequest struct {
 
 func (x *ListPublicRequest) Reset() {
 	*x = ListPublicRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[175]
+	mi := &file_stentor_v1_api_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12028,7 +12264,7 @@ func (x *ListPublicRequest) String() string {
 func (*ListPublicRequest) ProtoMessage() {}
 
 func (x *ListPublicRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[175]
+	mi := &file_stentor_v1_api_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12041,7 +12277,7 @@ func (x *ListPublicRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPublicRequest.ProtoReflect.Descriptor instead.
 func (*ListPublicRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{175}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *ListPublicRequest) GetPrefix() string {
@@ -12090,7 +12326,7 @@ type ListPublicResponse struct {
 
 func (x *ListPublicResponse) Reset() {
 	*x = ListPublicResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[176]
+	mi := &file_stentor_v1_api_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12102,7 +12338,7 @@ func (x *ListPublicResponse) String() string {
 func (*ListPublicResponse) ProtoMessage() {}
 
 func (x *ListPublicResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[176]
+	mi := &file_stentor_v1_api_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12115,7 +12351,7 @@ func (x *ListPublicResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPublicResponse.ProtoReflect.Descriptor instead.
 func (*ListPublicResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{176}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *ListPublicResponse) GetConversations() []*PublicConversation {
@@ -12152,7 +12388,7 @@ type PublicConversation struct {
 
 func (x *PublicConversation) Reset() {
 	*x = PublicConversation{}
-	mi := &file_stentor_v1_api_proto_msgTypes[177]
+	mi := &file_stentor_v1_api_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12164,7 +12400,7 @@ func (x *PublicConversation) String() string {
 func (*PublicConversation) ProtoMessage() {}
 
 func (x *PublicConversation) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[177]
+	mi := &file_stentor_v1_api_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12177,7 +12413,7 @@ func (x *PublicConversation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublicConversation.ProtoReflect.Descriptor instead.
 func (*PublicConversation) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{177}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *PublicConversation) GetConversation() string {
@@ -12231,7 +12467,7 @@ type SearchUsersRequest struct {
 
 func (x *SearchUsersRequest) Reset() {
 	*x = SearchUsersRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[178]
+	mi := &file_stentor_v1_api_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12243,7 +12479,7 @@ func (x *SearchUsersRequest) String() string {
 func (*SearchUsersRequest) ProtoMessage() {}
 
 func (x *SearchUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[178]
+	mi := &file_stentor_v1_api_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12256,7 +12492,7 @@ func (x *SearchUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchUsersRequest.ProtoReflect.Descriptor instead.
 func (*SearchUsersRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{178}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *SearchUsersRequest) GetQuery() string {
@@ -12301,7 +12537,7 @@ type SearchUsersResponse struct {
 
 func (x *SearchUsersResponse) Reset() {
 	*x = SearchUsersResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[179]
+	mi := &file_stentor_v1_api_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12313,7 +12549,7 @@ func (x *SearchUsersResponse) String() string {
 func (*SearchUsersResponse) ProtoMessage() {}
 
 func (x *SearchUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[179]
+	mi := &file_stentor_v1_api_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12326,7 +12562,7 @@ func (x *SearchUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchUsersResponse.ProtoReflect.Descriptor instead.
 func (*SearchUsersResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{179}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *SearchUsersResponse) GetUsers() []*FoundUser {
@@ -12376,7 +12612,7 @@ type FoundUser struct {
 
 func (x *FoundUser) Reset() {
 	*x = FoundUser{}
-	mi := &file_stentor_v1_api_proto_msgTypes[180]
+	mi := &file_stentor_v1_api_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12388,7 +12624,7 @@ func (x *FoundUser) String() string {
 func (*FoundUser) ProtoMessage() {}
 
 func (x *FoundUser) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[180]
+	mi := &file_stentor_v1_api_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12401,7 +12637,7 @@ func (x *FoundUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundUser.ProtoReflect.Descriptor instead.
 func (*FoundUser) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{180}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *FoundUser) GetUser() string {
@@ -12444,7 +12680,7 @@ type WatchProfilesRequest struct {
 
 func (x *WatchProfilesRequest) Reset() {
 	*x = WatchProfilesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[181]
+	mi := &file_stentor_v1_api_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12456,7 +12692,7 @@ func (x *WatchProfilesRequest) String() string {
 func (*WatchProfilesRequest) ProtoMessage() {}
 
 func (x *WatchProfilesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[181]
+	mi := &file_stentor_v1_api_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12469,7 +12705,7 @@ func (x *WatchProfilesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchProfilesRequest.ProtoReflect.Descriptor instead.
 func (*WatchProfilesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{181}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *WatchProfilesRequest) GetUsers() []string {
@@ -12497,7 +12733,7 @@ type WatchProfilesResponse struct {
 
 func (x *WatchProfilesResponse) Reset() {
 	*x = WatchProfilesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[182]
+	mi := &file_stentor_v1_api_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12509,7 +12745,7 @@ func (x *WatchProfilesResponse) String() string {
 func (*WatchProfilesResponse) ProtoMessage() {}
 
 func (x *WatchProfilesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[182]
+	mi := &file_stentor_v1_api_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12522,7 +12758,7 @@ func (x *WatchProfilesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchProfilesResponse.ProtoReflect.Descriptor instead.
 func (*WatchProfilesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{182}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *WatchProfilesResponse) GetProfiles() []*UserProfile {
@@ -12558,7 +12794,7 @@ type SetUserAvatarRequest struct {
 
 func (x *SetUserAvatarRequest) Reset() {
 	*x = SetUserAvatarRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[183]
+	mi := &file_stentor_v1_api_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12570,7 +12806,7 @@ func (x *SetUserAvatarRequest) String() string {
 func (*SetUserAvatarRequest) ProtoMessage() {}
 
 func (x *SetUserAvatarRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[183]
+	mi := &file_stentor_v1_api_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12583,7 +12819,7 @@ func (x *SetUserAvatarRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUserAvatarRequest.ProtoReflect.Descriptor instead.
 func (*SetUserAvatarRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{183}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *SetUserAvatarRequest) GetUser() string {
@@ -12612,7 +12848,7 @@ type SetConversationAvatarRequest struct {
 
 func (x *SetConversationAvatarRequest) Reset() {
 	*x = SetConversationAvatarRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[184]
+	mi := &file_stentor_v1_api_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12624,7 +12860,7 @@ func (x *SetConversationAvatarRequest) String() string {
 func (*SetConversationAvatarRequest) ProtoMessage() {}
 
 func (x *SetConversationAvatarRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[184]
+	mi := &file_stentor_v1_api_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12637,7 +12873,7 @@ func (x *SetConversationAvatarRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetConversationAvatarRequest.ProtoReflect.Descriptor instead.
 func (*SetConversationAvatarRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{184}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *SetConversationAvatarRequest) GetConversation() string {
@@ -12670,7 +12906,7 @@ type SetAvatarResponse struct {
 
 func (x *SetAvatarResponse) Reset() {
 	*x = SetAvatarResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[185]
+	mi := &file_stentor_v1_api_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12682,7 +12918,7 @@ func (x *SetAvatarResponse) String() string {
 func (*SetAvatarResponse) ProtoMessage() {}
 
 func (x *SetAvatarResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[185]
+	mi := &file_stentor_v1_api_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12695,7 +12931,7 @@ func (x *SetAvatarResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAvatarResponse.ProtoReflect.Descriptor instead.
 func (*SetAvatarResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{185}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *SetAvatarResponse) GetPicture() string {
@@ -12715,7 +12951,7 @@ type GetUserAvatarRequest struct {
 
 func (x *GetUserAvatarRequest) Reset() {
 	*x = GetUserAvatarRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[186]
+	mi := &file_stentor_v1_api_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12727,7 +12963,7 @@ func (x *GetUserAvatarRequest) String() string {
 func (*GetUserAvatarRequest) ProtoMessage() {}
 
 func (x *GetUserAvatarRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[186]
+	mi := &file_stentor_v1_api_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12740,7 +12976,7 @@ func (x *GetUserAvatarRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUserAvatarRequest.ProtoReflect.Descriptor instead.
 func (*GetUserAvatarRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{186}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *GetUserAvatarRequest) GetUser() string {
@@ -12760,7 +12996,7 @@ type GetConversationAvatarRequest struct {
 
 func (x *GetConversationAvatarRequest) Reset() {
 	*x = GetConversationAvatarRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[187]
+	mi := &file_stentor_v1_api_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12772,7 +13008,7 @@ func (x *GetConversationAvatarRequest) String() string {
 func (*GetConversationAvatarRequest) ProtoMessage() {}
 
 func (x *GetConversationAvatarRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[187]
+	mi := &file_stentor_v1_api_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12785,7 +13021,7 @@ func (x *GetConversationAvatarRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetConversationAvatarRequest.ProtoReflect.Descriptor instead.
 func (*GetConversationAvatarRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{187}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *GetConversationAvatarRequest) GetConversation() string {
@@ -12806,7 +13042,7 @@ type Avatar struct {
 
 func (x *Avatar) Reset() {
 	*x = Avatar{}
-	mi := &file_stentor_v1_api_proto_msgTypes[188]
+	mi := &file_stentor_v1_api_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12818,7 +13054,7 @@ func (x *Avatar) String() string {
 func (*Avatar) ProtoMessage() {}
 
 func (x *Avatar) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[188]
+	mi := &file_stentor_v1_api_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12831,7 +13067,7 @@ func (x *Avatar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Avatar.ProtoReflect.Descriptor instead.
 func (*Avatar) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{188}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *Avatar) GetPicture() string {
@@ -12866,7 +13102,7 @@ type SignOutRequest struct {
 
 func (x *SignOutRequest) Reset() {
 	*x = SignOutRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[189]
+	mi := &file_stentor_v1_api_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12878,7 +13114,7 @@ func (x *SignOutRequest) String() string {
 func (*SignOutRequest) ProtoMessage() {}
 
 func (x *SignOutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[189]
+	mi := &file_stentor_v1_api_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12891,7 +13127,7 @@ func (x *SignOutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignOutRequest.ProtoReflect.Descriptor instead.
 func (*SignOutRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{189}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *SignOutRequest) GetToken() string {
@@ -12909,7 +13145,7 @@ type SignOutResponse struct {
 
 func (x *SignOutResponse) Reset() {
 	*x = SignOutResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[190]
+	mi := &file_stentor_v1_api_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12921,7 +13157,7 @@ func (x *SignOutResponse) String() string {
 func (*SignOutResponse) ProtoMessage() {}
 
 func (x *SignOutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[190]
+	mi := &file_stentor_v1_api_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12934,7 +13170,7 @@ func (x *SignOutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignOutResponse.ProtoReflect.Descriptor instead.
 func (*SignOutResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{190}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{194}
 }
 
 // Refused with MALFORMED (`token` is not a valid token of the caller), BAD_TIME or NOT_BUILT. A user has up to 16 codes;
@@ -12950,7 +13186,7 @@ type CreateSignInCodeRequest struct {
 
 func (x *CreateSignInCodeRequest) Reset() {
 	*x = CreateSignInCodeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[191]
+	mi := &file_stentor_v1_api_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12962,7 +13198,7 @@ func (x *CreateSignInCodeRequest) String() string {
 func (*CreateSignInCodeRequest) ProtoMessage() {}
 
 func (x *CreateSignInCodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[191]
+	mi := &file_stentor_v1_api_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12975,7 +13211,7 @@ func (x *CreateSignInCodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSignInCodeRequest.ProtoReflect.Descriptor instead.
 func (*CreateSignInCodeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{191}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *CreateSignInCodeRequest) GetToken() string {
@@ -13008,7 +13244,7 @@ type CreateSignInCodeResponse struct {
 
 func (x *CreateSignInCodeResponse) Reset() {
 	*x = CreateSignInCodeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[192]
+	mi := &file_stentor_v1_api_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13020,7 +13256,7 @@ func (x *CreateSignInCodeResponse) String() string {
 func (*CreateSignInCodeResponse) ProtoMessage() {}
 
 func (x *CreateSignInCodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[192]
+	mi := &file_stentor_v1_api_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13033,7 +13269,7 @@ func (x *CreateSignInCodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSignInCodeResponse.ProtoReflect.Descriptor instead.
 func (*CreateSignInCodeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{192}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *CreateSignInCodeResponse) GetCode() string {
@@ -13054,7 +13290,7 @@ type RedeemSignInCodeRequest struct {
 
 func (x *RedeemSignInCodeRequest) Reset() {
 	*x = RedeemSignInCodeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[193]
+	mi := &file_stentor_v1_api_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13066,7 +13302,7 @@ func (x *RedeemSignInCodeRequest) String() string {
 func (*RedeemSignInCodeRequest) ProtoMessage() {}
 
 func (x *RedeemSignInCodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[193]
+	mi := &file_stentor_v1_api_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13079,7 +13315,7 @@ func (x *RedeemSignInCodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RedeemSignInCodeRequest.ProtoReflect.Descriptor instead.
 func (*RedeemSignInCodeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{193}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *RedeemSignInCodeRequest) GetCode() string {
@@ -13105,7 +13341,7 @@ type RedeemSignInCodeResponse struct {
 
 func (x *RedeemSignInCodeResponse) Reset() {
 	*x = RedeemSignInCodeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[194]
+	mi := &file_stentor_v1_api_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13117,7 +13353,7 @@ func (x *RedeemSignInCodeResponse) String() string {
 func (*RedeemSignInCodeResponse) ProtoMessage() {}
 
 func (x *RedeemSignInCodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[194]
+	mi := &file_stentor_v1_api_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13130,7 +13366,7 @@ func (x *RedeemSignInCodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RedeemSignInCodeResponse.ProtoReflect.Descriptor instead.
 func (*RedeemSignInCodeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{194}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *RedeemSignInCodeResponse) GetToken() string {
@@ -13167,7 +13403,7 @@ type File struct {
 
 func (x *File) Reset() {
 	*x = File{}
-	mi := &file_stentor_v1_api_proto_msgTypes[195]
+	mi := &file_stentor_v1_api_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13179,7 +13415,7 @@ func (x *File) String() string {
 func (*File) ProtoMessage() {}
 
 func (x *File) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[195]
+	mi := &file_stentor_v1_api_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13192,7 +13428,7 @@ func (x *File) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use File.ProtoReflect.Descriptor instead.
 func (*File) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{195}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *File) GetId() string {
@@ -13327,7 +13563,7 @@ type FileKey struct {
 
 func (x *FileKey) Reset() {
 	*x = FileKey{}
-	mi := &file_stentor_v1_api_proto_msgTypes[196]
+	mi := &file_stentor_v1_api_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13339,7 +13575,7 @@ func (x *FileKey) String() string {
 func (*FileKey) ProtoMessage() {}
 
 func (x *FileKey) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[196]
+	mi := &file_stentor_v1_api_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13352,7 +13588,7 @@ func (x *FileKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileKey.ProtoReflect.Descriptor instead.
 func (*FileKey) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{196}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *FileKey) GetSecret() []byte {
@@ -13394,7 +13630,7 @@ type GetFilesRequest struct {
 
 func (x *GetFilesRequest) Reset() {
 	*x = GetFilesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[197]
+	mi := &file_stentor_v1_api_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13406,7 +13642,7 @@ func (x *GetFilesRequest) String() string {
 func (*GetFilesRequest) ProtoMessage() {}
 
 func (x *GetFilesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[197]
+	mi := &file_stentor_v1_api_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13419,7 +13655,7 @@ func (x *GetFilesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFilesRequest.ProtoReflect.Descriptor instead.
 func (*GetFilesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{197}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *GetFilesRequest) GetConversation() string {
@@ -13452,7 +13688,7 @@ type GetFilesResponse struct {
 
 func (x *GetFilesResponse) Reset() {
 	*x = GetFilesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[198]
+	mi := &file_stentor_v1_api_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13464,7 +13700,7 @@ func (x *GetFilesResponse) String() string {
 func (*GetFilesResponse) ProtoMessage() {}
 
 func (x *GetFilesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[198]
+	mi := &file_stentor_v1_api_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13477,7 +13713,7 @@ func (x *GetFilesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFilesResponse.ProtoReflect.Descriptor instead.
 func (*GetFilesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{198}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *GetFilesResponse) GetFiles() []*File {
@@ -13499,7 +13735,7 @@ type ListFilesRequest struct {
 
 func (x *ListFilesRequest) Reset() {
 	*x = ListFilesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[199]
+	mi := &file_stentor_v1_api_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13511,7 +13747,7 @@ func (x *ListFilesRequest) String() string {
 func (*ListFilesRequest) ProtoMessage() {}
 
 func (x *ListFilesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[199]
+	mi := &file_stentor_v1_api_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13524,7 +13760,7 @@ func (x *ListFilesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFilesRequest.ProtoReflect.Descriptor instead.
 func (*ListFilesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{199}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *ListFilesRequest) GetConversation() string {
@@ -13565,7 +13801,7 @@ type ListFilesResponse struct {
 
 func (x *ListFilesResponse) Reset() {
 	*x = ListFilesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[200]
+	mi := &file_stentor_v1_api_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13577,7 +13813,7 @@ func (x *ListFilesResponse) String() string {
 func (*ListFilesResponse) ProtoMessage() {}
 
 func (x *ListFilesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[200]
+	mi := &file_stentor_v1_api_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13590,7 +13826,7 @@ func (x *ListFilesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFilesResponse.ProtoReflect.Descriptor instead.
 func (*ListFilesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{200}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *ListFilesResponse) GetFiles() []*File {
@@ -13620,7 +13856,7 @@ type CopyFileRequest struct {
 
 func (x *CopyFileRequest) Reset() {
 	*x = CopyFileRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[201]
+	mi := &file_stentor_v1_api_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13632,7 +13868,7 @@ func (x *CopyFileRequest) String() string {
 func (*CopyFileRequest) ProtoMessage() {}
 
 func (x *CopyFileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[201]
+	mi := &file_stentor_v1_api_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13645,7 +13881,7 @@ func (x *CopyFileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFileRequest.ProtoReflect.Descriptor instead.
 func (*CopyFileRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{201}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *CopyFileRequest) GetConversation() string {
@@ -13696,7 +13932,7 @@ type FeedEntry struct {
 
 func (x *FeedEntry) Reset() {
 	*x = FeedEntry{}
-	mi := &file_stentor_v1_api_proto_msgTypes[202]
+	mi := &file_stentor_v1_api_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13708,7 +13944,7 @@ func (x *FeedEntry) String() string {
 func (*FeedEntry) ProtoMessage() {}
 
 func (x *FeedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[202]
+	mi := &file_stentor_v1_api_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13721,7 +13957,7 @@ func (x *FeedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedEntry.ProtoReflect.Descriptor instead.
 func (*FeedEntry) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{202}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *FeedEntry) GetId() string {
@@ -13798,7 +14034,7 @@ type GroupTokenRequest struct {
 
 func (x *GroupTokenRequest) Reset() {
 	*x = GroupTokenRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[203]
+	mi := &file_stentor_v1_api_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13810,7 +14046,7 @@ func (x *GroupTokenRequest) String() string {
 func (*GroupTokenRequest) ProtoMessage() {}
 
 func (x *GroupTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[203]
+	mi := &file_stentor_v1_api_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13823,7 +14059,7 @@ func (x *GroupTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTokenRequest.ProtoReflect.Descriptor instead.
 func (*GroupTokenRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{203}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *GroupTokenRequest) GetGroup() string {
@@ -13849,7 +14085,7 @@ type GroupTokenResponse struct {
 
 func (x *GroupTokenResponse) Reset() {
 	*x = GroupTokenResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[204]
+	mi := &file_stentor_v1_api_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13861,7 +14097,7 @@ func (x *GroupTokenResponse) String() string {
 func (*GroupTokenResponse) ProtoMessage() {}
 
 func (x *GroupTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[204]
+	mi := &file_stentor_v1_api_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13874,7 +14110,7 @@ func (x *GroupTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTokenResponse.ProtoReflect.Descriptor instead.
 func (*GroupTokenResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{204}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *GroupTokenResponse) GetToken() string {
@@ -13892,7 +14128,7 @@ type ListGroupsRequest struct {
 
 func (x *ListGroupsRequest) Reset() {
 	*x = ListGroupsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[205]
+	mi := &file_stentor_v1_api_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13904,7 +14140,7 @@ func (x *ListGroupsRequest) String() string {
 func (*ListGroupsRequest) ProtoMessage() {}
 
 func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[205]
+	mi := &file_stentor_v1_api_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13917,7 +14153,7 @@ func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{205}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{209}
 }
 
 type ListGroupsResponse struct {
@@ -13932,7 +14168,7 @@ type ListGroupsResponse struct {
 
 func (x *ListGroupsResponse) Reset() {
 	*x = ListGroupsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[206]
+	mi := &file_stentor_v1_api_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13944,7 +14180,7 @@ func (x *ListGroupsResponse) String() string {
 func (*ListGroupsResponse) ProtoMessage() {}
 
 func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[206]
+	mi := &file_stentor_v1_api_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13957,7 +14193,7 @@ func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{206}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *ListGroupsResponse) GetGroups() []*ConsumerStatus {
@@ -14001,7 +14237,7 @@ type ConsumerStatus struct {
 
 func (x *ConsumerStatus) Reset() {
 	*x = ConsumerStatus{}
-	mi := &file_stentor_v1_api_proto_msgTypes[207]
+	mi := &file_stentor_v1_api_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14013,7 +14249,7 @@ func (x *ConsumerStatus) String() string {
 func (*ConsumerStatus) ProtoMessage() {}
 
 func (x *ConsumerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[207]
+	mi := &file_stentor_v1_api_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14026,7 +14262,7 @@ func (x *ConsumerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerStatus.ProtoReflect.Descriptor instead.
 func (*ConsumerStatus) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{207}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *ConsumerStatus) GetName() string {
@@ -14075,7 +14311,7 @@ type ResetGroupRequest struct {
 
 func (x *ResetGroupRequest) Reset() {
 	*x = ResetGroupRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[208]
+	mi := &file_stentor_v1_api_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14087,7 +14323,7 @@ func (x *ResetGroupRequest) String() string {
 func (*ResetGroupRequest) ProtoMessage() {}
 
 func (x *ResetGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[208]
+	mi := &file_stentor_v1_api_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14100,7 +14336,7 @@ func (x *ResetGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetGroupRequest.ProtoReflect.Descriptor instead.
 func (*ResetGroupRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{208}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *ResetGroupRequest) GetGroup() string {
@@ -14125,7 +14361,7 @@ type ResetGroupResponse struct {
 
 func (x *ResetGroupResponse) Reset() {
 	*x = ResetGroupResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[209]
+	mi := &file_stentor_v1_api_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14137,7 +14373,7 @@ func (x *ResetGroupResponse) String() string {
 func (*ResetGroupResponse) ProtoMessage() {}
 
 func (x *ResetGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[209]
+	mi := &file_stentor_v1_api_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14150,7 +14386,7 @@ func (x *ResetGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetGroupResponse.ProtoReflect.Descriptor instead.
 func (*ResetGroupResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{209}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{213}
 }
 
 type DeleteGroupRequest struct {
@@ -14162,7 +14398,7 @@ type DeleteGroupRequest struct {
 
 func (x *DeleteGroupRequest) Reset() {
 	*x = DeleteGroupRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[210]
+	mi := &file_stentor_v1_api_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14174,7 +14410,7 @@ func (x *DeleteGroupRequest) String() string {
 func (*DeleteGroupRequest) ProtoMessage() {}
 
 func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[210]
+	mi := &file_stentor_v1_api_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14187,7 +14423,7 @@ func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGroupRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{210}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *DeleteGroupRequest) GetGroup() string {
@@ -14206,7 +14442,7 @@ type DeleteGroupResponse struct {
 
 func (x *DeleteGroupResponse) Reset() {
 	*x = DeleteGroupResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[211]
+	mi := &file_stentor_v1_api_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14218,7 +14454,7 @@ func (x *DeleteGroupResponse) String() string {
 func (*DeleteGroupResponse) ProtoMessage() {}
 
 func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[211]
+	mi := &file_stentor_v1_api_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14231,7 +14467,7 @@ func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{211}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *DeleteGroupResponse) GetExisted() bool {
@@ -14259,7 +14495,7 @@ type PullRequest struct {
 
 func (x *PullRequest) Reset() {
 	*x = PullRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[212]
+	mi := &file_stentor_v1_api_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14271,7 +14507,7 @@ func (x *PullRequest) String() string {
 func (*PullRequest) ProtoMessage() {}
 
 func (x *PullRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[212]
+	mi := &file_stentor_v1_api_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14284,7 +14520,7 @@ func (x *PullRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullRequest.ProtoReflect.Descriptor instead.
 func (*PullRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{212}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *PullRequest) GetGroup() string {
@@ -14355,7 +14591,7 @@ type PullResponse struct {
 
 func (x *PullResponse) Reset() {
 	*x = PullResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[213]
+	mi := &file_stentor_v1_api_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14367,7 +14603,7 @@ func (x *PullResponse) String() string {
 func (*PullResponse) ProtoMessage() {}
 
 func (x *PullResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[213]
+	mi := &file_stentor_v1_api_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14380,7 +14616,7 @@ func (x *PullResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullResponse.ProtoReflect.Descriptor instead.
 func (*PullResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{213}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *PullResponse) GetEntries() []*FeedEntry {
@@ -14422,7 +14658,7 @@ type AckRequest struct {
 
 func (x *AckRequest) Reset() {
 	*x = AckRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[214]
+	mi := &file_stentor_v1_api_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14434,7 +14670,7 @@ func (x *AckRequest) String() string {
 func (*AckRequest) ProtoMessage() {}
 
 func (x *AckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[214]
+	mi := &file_stentor_v1_api_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14447,7 +14683,7 @@ func (x *AckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AckRequest.ProtoReflect.Descriptor instead.
 func (*AckRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{214}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *AckRequest) GetGroup() string {
@@ -14472,7 +14708,7 @@ type AckResponse struct {
 
 func (x *AckResponse) Reset() {
 	*x = AckResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[215]
+	mi := &file_stentor_v1_api_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14484,7 +14720,7 @@ func (x *AckResponse) String() string {
 func (*AckResponse) ProtoMessage() {}
 
 func (x *AckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[215]
+	mi := &file_stentor_v1_api_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14497,7 +14733,7 @@ func (x *AckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AckResponse.ProtoReflect.Descriptor instead.
 func (*AckResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{215}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{219}
 }
 
 // Selects entries of the feed. An entry must pass all three conditions.
@@ -14513,7 +14749,7 @@ type DeliveryFilter struct {
 
 func (x *DeliveryFilter) Reset() {
 	*x = DeliveryFilter{}
-	mi := &file_stentor_v1_api_proto_msgTypes[216]
+	mi := &file_stentor_v1_api_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14525,7 +14761,7 @@ func (x *DeliveryFilter) String() string {
 func (*DeliveryFilter) ProtoMessage() {}
 
 func (x *DeliveryFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[216]
+	mi := &file_stentor_v1_api_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14538,7 +14774,7 @@ func (x *DeliveryFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliveryFilter.ProtoReflect.Descriptor instead.
 func (*DeliveryFilter) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{216}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *DeliveryFilter) GetTypes() []string {
@@ -14580,7 +14816,7 @@ type WebhookSettings struct {
 
 func (x *WebhookSettings) Reset() {
 	*x = WebhookSettings{}
-	mi := &file_stentor_v1_api_proto_msgTypes[217]
+	mi := &file_stentor_v1_api_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14592,7 +14828,7 @@ func (x *WebhookSettings) String() string {
 func (*WebhookSettings) ProtoMessage() {}
 
 func (x *WebhookSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[217]
+	mi := &file_stentor_v1_api_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14605,7 +14841,7 @@ func (x *WebhookSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookSettings.ProtoReflect.Descriptor instead.
 func (*WebhookSettings) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{217}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *WebhookSettings) GetUrl() string {
@@ -14685,7 +14921,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_stentor_v1_api_proto_msgTypes[218]
+	mi := &file_stentor_v1_api_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14697,7 +14933,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[218]
+	mi := &file_stentor_v1_api_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14710,7 +14946,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{218}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *Webhook) GetId() string {
@@ -14775,7 +15011,7 @@ type DeliveryStatus struct {
 
 func (x *DeliveryStatus) Reset() {
 	*x = DeliveryStatus{}
-	mi := &file_stentor_v1_api_proto_msgTypes[219]
+	mi := &file_stentor_v1_api_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14787,7 +15023,7 @@ func (x *DeliveryStatus) String() string {
 func (*DeliveryStatus) ProtoMessage() {}
 
 func (x *DeliveryStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[219]
+	mi := &file_stentor_v1_api_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14800,7 +15036,7 @@ func (x *DeliveryStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliveryStatus.ProtoReflect.Descriptor instead.
 func (*DeliveryStatus) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{219}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *DeliveryStatus) GetUnreadEntries() uint64 {
@@ -14891,7 +15127,7 @@ type CreateWebhookRequest struct {
 
 func (x *CreateWebhookRequest) Reset() {
 	*x = CreateWebhookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[220]
+	mi := &file_stentor_v1_api_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14903,7 +15139,7 @@ func (x *CreateWebhookRequest) String() string {
 func (*CreateWebhookRequest) ProtoMessage() {}
 
 func (x *CreateWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[220]
+	mi := &file_stentor_v1_api_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14916,7 +15152,7 @@ func (x *CreateWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateWebhookRequest.ProtoReflect.Descriptor instead.
 func (*CreateWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{220}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *CreateWebhookRequest) GetSettings() *WebhookSettings {
@@ -14943,7 +15179,7 @@ type WebhookWithSecret struct {
 
 func (x *WebhookWithSecret) Reset() {
 	*x = WebhookWithSecret{}
-	mi := &file_stentor_v1_api_proto_msgTypes[221]
+	mi := &file_stentor_v1_api_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14955,7 +15191,7 @@ func (x *WebhookWithSecret) String() string {
 func (*WebhookWithSecret) ProtoMessage() {}
 
 func (x *WebhookWithSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[221]
+	mi := &file_stentor_v1_api_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14968,7 +15204,7 @@ func (x *WebhookWithSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookWithSecret.ProtoReflect.Descriptor instead.
 func (*WebhookWithSecret) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{221}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *WebhookWithSecret) GetWebhook() *Webhook {
@@ -14994,7 +15230,7 @@ type ListWebhooksRequest struct {
 
 func (x *ListWebhooksRequest) Reset() {
 	*x = ListWebhooksRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[222]
+	mi := &file_stentor_v1_api_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15006,7 +15242,7 @@ func (x *ListWebhooksRequest) String() string {
 func (*ListWebhooksRequest) ProtoMessage() {}
 
 func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[222]
+	mi := &file_stentor_v1_api_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15019,7 +15255,7 @@ func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhooksRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{222}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *ListWebhooksRequest) GetWithStatus() bool {
@@ -15038,7 +15274,7 @@ type ListWebhooksResponse struct {
 
 func (x *ListWebhooksResponse) Reset() {
 	*x = ListWebhooksResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[223]
+	mi := &file_stentor_v1_api_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15050,7 +15286,7 @@ func (x *ListWebhooksResponse) String() string {
 func (*ListWebhooksResponse) ProtoMessage() {}
 
 func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[223]
+	mi := &file_stentor_v1_api_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15063,7 +15299,7 @@ func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhooksResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{223}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *ListWebhooksResponse) GetWebhooks() []*Webhook {
@@ -15085,7 +15321,7 @@ type UpdateWebhookRequest struct {
 
 func (x *UpdateWebhookRequest) Reset() {
 	*x = UpdateWebhookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[224]
+	mi := &file_stentor_v1_api_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15097,7 +15333,7 @@ func (x *UpdateWebhookRequest) String() string {
 func (*UpdateWebhookRequest) ProtoMessage() {}
 
 func (x *UpdateWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[224]
+	mi := &file_stentor_v1_api_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15110,7 +15346,7 @@ func (x *UpdateWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateWebhookRequest.ProtoReflect.Descriptor instead.
 func (*UpdateWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{224}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *UpdateWebhookRequest) GetWebhook() string {
@@ -15143,7 +15379,7 @@ type RemoveWebhookRequest struct {
 
 func (x *RemoveWebhookRequest) Reset() {
 	*x = RemoveWebhookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[225]
+	mi := &file_stentor_v1_api_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15155,7 +15391,7 @@ func (x *RemoveWebhookRequest) String() string {
 func (*RemoveWebhookRequest) ProtoMessage() {}
 
 func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[225]
+	mi := &file_stentor_v1_api_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15168,7 +15404,7 @@ func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookRequest.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{225}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *RemoveWebhookRequest) GetWebhook() string {
@@ -15187,7 +15423,7 @@ type RemoveWebhookResponse struct {
 
 func (x *RemoveWebhookResponse) Reset() {
 	*x = RemoveWebhookResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[226]
+	mi := &file_stentor_v1_api_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15199,7 +15435,7 @@ func (x *RemoveWebhookResponse) String() string {
 func (*RemoveWebhookResponse) ProtoMessage() {}
 
 func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[226]
+	mi := &file_stentor_v1_api_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15212,7 +15448,7 @@ func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookResponse.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{226}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *RemoveWebhookResponse) GetRemoved() bool {
@@ -15233,7 +15469,7 @@ type RotateWebhookSecretRequest struct {
 
 func (x *RotateWebhookSecretRequest) Reset() {
 	*x = RotateWebhookSecretRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[227]
+	mi := &file_stentor_v1_api_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15245,7 +15481,7 @@ func (x *RotateWebhookSecretRequest) String() string {
 func (*RotateWebhookSecretRequest) ProtoMessage() {}
 
 func (x *RotateWebhookSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[227]
+	mi := &file_stentor_v1_api_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15258,7 +15494,7 @@ func (x *RotateWebhookSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateWebhookSecretRequest.ProtoReflect.Descriptor instead.
 func (*RotateWebhookSecretRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{227}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *RotateWebhookSecretRequest) GetWebhook() string {
@@ -15291,7 +15527,7 @@ type TestWebhookRequest struct {
 
 func (x *TestWebhookRequest) Reset() {
 	*x = TestWebhookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[228]
+	mi := &file_stentor_v1_api_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15303,7 +15539,7 @@ func (x *TestWebhookRequest) String() string {
 func (*TestWebhookRequest) ProtoMessage() {}
 
 func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[228]
+	mi := &file_stentor_v1_api_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15316,7 +15552,7 @@ func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookRequest.ProtoReflect.Descriptor instead.
 func (*TestWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{228}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *TestWebhookRequest) GetWebhook() string {
@@ -15338,7 +15574,7 @@ type TestWebhookResponse struct {
 
 func (x *TestWebhookResponse) Reset() {
 	*x = TestWebhookResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[229]
+	mi := &file_stentor_v1_api_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15350,7 +15586,7 @@ func (x *TestWebhookResponse) String() string {
 func (*TestWebhookResponse) ProtoMessage() {}
 
 func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[229]
+	mi := &file_stentor_v1_api_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15363,7 +15599,7 @@ func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookResponse.ProtoReflect.Descriptor instead.
 func (*TestWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{229}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *TestWebhookResponse) GetDelivered() bool {
@@ -15410,7 +15646,7 @@ type DeadLetter struct {
 
 func (x *DeadLetter) Reset() {
 	*x = DeadLetter{}
-	mi := &file_stentor_v1_api_proto_msgTypes[230]
+	mi := &file_stentor_v1_api_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15422,7 +15658,7 @@ func (x *DeadLetter) String() string {
 func (*DeadLetter) ProtoMessage() {}
 
 func (x *DeadLetter) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[230]
+	mi := &file_stentor_v1_api_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15435,7 +15671,7 @@ func (x *DeadLetter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeadLetter.ProtoReflect.Descriptor instead.
 func (*DeadLetter) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{230}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *DeadLetter) GetId() string {
@@ -15498,7 +15734,7 @@ type ListDeadLettersRequest struct {
 
 func (x *ListDeadLettersRequest) Reset() {
 	*x = ListDeadLettersRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[231]
+	mi := &file_stentor_v1_api_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15510,7 +15746,7 @@ func (x *ListDeadLettersRequest) String() string {
 func (*ListDeadLettersRequest) ProtoMessage() {}
 
 func (x *ListDeadLettersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[231]
+	mi := &file_stentor_v1_api_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15523,7 +15759,7 @@ func (x *ListDeadLettersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeadLettersRequest.ProtoReflect.Descriptor instead.
 func (*ListDeadLettersRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{231}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *ListDeadLettersRequest) GetWebhook() string {
@@ -15557,7 +15793,7 @@ type ListDeadLettersResponse struct {
 
 func (x *ListDeadLettersResponse) Reset() {
 	*x = ListDeadLettersResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[232]
+	mi := &file_stentor_v1_api_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15569,7 +15805,7 @@ func (x *ListDeadLettersResponse) String() string {
 func (*ListDeadLettersResponse) ProtoMessage() {}
 
 func (x *ListDeadLettersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[232]
+	mi := &file_stentor_v1_api_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15582,7 +15818,7 @@ func (x *ListDeadLettersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeadLettersResponse.ProtoReflect.Descriptor instead.
 func (*ListDeadLettersResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{232}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *ListDeadLettersResponse) GetDeadLetters() []*DeadLetter {
@@ -15610,7 +15846,7 @@ type ResolveDeadLettersRequest struct {
 
 func (x *ResolveDeadLettersRequest) Reset() {
 	*x = ResolveDeadLettersRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[233]
+	mi := &file_stentor_v1_api_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15622,7 +15858,7 @@ func (x *ResolveDeadLettersRequest) String() string {
 func (*ResolveDeadLettersRequest) ProtoMessage() {}
 
 func (x *ResolveDeadLettersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[233]
+	mi := &file_stentor_v1_api_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15635,7 +15871,7 @@ func (x *ResolveDeadLettersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveDeadLettersRequest.ProtoReflect.Descriptor instead.
 func (*ResolveDeadLettersRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{233}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *ResolveDeadLettersRequest) GetWebhook() string {
@@ -15668,7 +15904,7 @@ type ResolveDeadLettersResponse struct {
 
 func (x *ResolveDeadLettersResponse) Reset() {
 	*x = ResolveDeadLettersResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[234]
+	mi := &file_stentor_v1_api_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15680,7 +15916,7 @@ func (x *ResolveDeadLettersResponse) String() string {
 func (*ResolveDeadLettersResponse) ProtoMessage() {}
 
 func (x *ResolveDeadLettersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[234]
+	mi := &file_stentor_v1_api_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15693,7 +15929,7 @@ func (x *ResolveDeadLettersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveDeadLettersResponse.ProtoReflect.Descriptor instead.
 func (*ResolveDeadLettersResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{234}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *ResolveDeadLettersResponse) GetResolved() uint32 {
@@ -15723,7 +15959,7 @@ type KafkaSink struct {
 
 func (x *KafkaSink) Reset() {
 	*x = KafkaSink{}
-	mi := &file_stentor_v1_api_proto_msgTypes[235]
+	mi := &file_stentor_v1_api_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15735,7 +15971,7 @@ func (x *KafkaSink) String() string {
 func (*KafkaSink) ProtoMessage() {}
 
 func (x *KafkaSink) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[235]
+	mi := &file_stentor_v1_api_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15748,7 +15984,7 @@ func (x *KafkaSink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaSink.ProtoReflect.Descriptor instead.
 func (*KafkaSink) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{235}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *KafkaSink) GetBrokers() []string {
@@ -15844,7 +16080,7 @@ type GetKafkaSinkRequest struct {
 
 func (x *GetKafkaSinkRequest) Reset() {
 	*x = GetKafkaSinkRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[236]
+	mi := &file_stentor_v1_api_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15856,7 +16092,7 @@ func (x *GetKafkaSinkRequest) String() string {
 func (*GetKafkaSinkRequest) ProtoMessage() {}
 
 func (x *GetKafkaSinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[236]
+	mi := &file_stentor_v1_api_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15869,7 +16105,7 @@ func (x *GetKafkaSinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKafkaSinkRequest.ProtoReflect.Descriptor instead.
 func (*GetKafkaSinkRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{236}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *GetKafkaSinkRequest) GetWithStatus() bool {
@@ -15889,7 +16125,7 @@ type GetKafkaSinkResponse struct {
 
 func (x *GetKafkaSinkResponse) Reset() {
 	*x = GetKafkaSinkResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[237]
+	mi := &file_stentor_v1_api_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15901,7 +16137,7 @@ func (x *GetKafkaSinkResponse) String() string {
 func (*GetKafkaSinkResponse) ProtoMessage() {}
 
 func (x *GetKafkaSinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[237]
+	mi := &file_stentor_v1_api_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15914,7 +16150,7 @@ func (x *GetKafkaSinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKafkaSinkResponse.ProtoReflect.Descriptor instead.
 func (*GetKafkaSinkResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{237}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *GetKafkaSinkResponse) GetSink() *KafkaSink {
@@ -15941,7 +16177,7 @@ type SetKafkaSinkRequest struct {
 
 func (x *SetKafkaSinkRequest) Reset() {
 	*x = SetKafkaSinkRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[238]
+	mi := &file_stentor_v1_api_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15953,7 +16189,7 @@ func (x *SetKafkaSinkRequest) String() string {
 func (*SetKafkaSinkRequest) ProtoMessage() {}
 
 func (x *SetKafkaSinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[238]
+	mi := &file_stentor_v1_api_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15966,7 +16202,7 @@ func (x *SetKafkaSinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKafkaSinkRequest.ProtoReflect.Descriptor instead.
 func (*SetKafkaSinkRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{238}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *SetKafkaSinkRequest) GetSink() *KafkaSink {
@@ -15991,7 +16227,7 @@ type SetKafkaSinkResponse struct {
 
 func (x *SetKafkaSinkResponse) Reset() {
 	*x = SetKafkaSinkResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[239]
+	mi := &file_stentor_v1_api_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16003,7 +16239,7 @@ func (x *SetKafkaSinkResponse) String() string {
 func (*SetKafkaSinkResponse) ProtoMessage() {}
 
 func (x *SetKafkaSinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[239]
+	mi := &file_stentor_v1_api_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16016,7 +16252,7 @@ func (x *SetKafkaSinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKafkaSinkResponse.ProtoReflect.Descriptor instead.
 func (*SetKafkaSinkResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{239}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{243}
 }
 
 type PushToken struct {
@@ -16037,7 +16273,7 @@ type PushToken struct {
 
 func (x *PushToken) Reset() {
 	*x = PushToken{}
-	mi := &file_stentor_v1_api_proto_msgTypes[240]
+	mi := &file_stentor_v1_api_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16049,7 +16285,7 @@ func (x *PushToken) String() string {
 func (*PushToken) ProtoMessage() {}
 
 func (x *PushToken) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[240]
+	mi := &file_stentor_v1_api_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16062,7 +16298,7 @@ func (x *PushToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushToken.ProtoReflect.Descriptor instead.
 func (*PushToken) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{240}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *PushToken) GetProvider() PushProvider {
@@ -16148,7 +16384,7 @@ type PushPreferences struct {
 
 func (x *PushPreferences) Reset() {
 	*x = PushPreferences{}
-	mi := &file_stentor_v1_api_proto_msgTypes[241]
+	mi := &file_stentor_v1_api_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16160,7 +16396,7 @@ func (x *PushPreferences) String() string {
 func (*PushPreferences) ProtoMessage() {}
 
 func (x *PushPreferences) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[241]
+	mi := &file_stentor_v1_api_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16173,7 +16409,7 @@ func (x *PushPreferences) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushPreferences.ProtoReflect.Descriptor instead.
 func (*PushPreferences) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{241}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *PushPreferences) GetLevel() PushLevel {
@@ -16215,7 +16451,7 @@ type QuietHours struct {
 
 func (x *QuietHours) Reset() {
 	*x = QuietHours{}
-	mi := &file_stentor_v1_api_proto_msgTypes[242]
+	mi := &file_stentor_v1_api_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16227,7 +16463,7 @@ func (x *QuietHours) String() string {
 func (*QuietHours) ProtoMessage() {}
 
 func (x *QuietHours) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[242]
+	mi := &file_stentor_v1_api_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16240,7 +16476,7 @@ func (x *QuietHours) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuietHours.ProtoReflect.Descriptor instead.
 func (*QuietHours) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{242}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *QuietHours) GetStartMinute() uint32 {
@@ -16268,7 +16504,7 @@ type PushSettings struct {
 
 func (x *PushSettings) Reset() {
 	*x = PushSettings{}
-	mi := &file_stentor_v1_api_proto_msgTypes[243]
+	mi := &file_stentor_v1_api_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16280,7 +16516,7 @@ func (x *PushSettings) String() string {
 func (*PushSettings) ProtoMessage() {}
 
 func (x *PushSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[243]
+	mi := &file_stentor_v1_api_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16293,7 +16529,7 @@ func (x *PushSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushSettings.ProtoReflect.Descriptor instead.
 func (*PushSettings) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{243}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *PushSettings) GetPreferences() *PushPreferences {
@@ -16334,7 +16570,7 @@ type PushDevice struct {
 
 func (x *PushDevice) Reset() {
 	*x = PushDevice{}
-	mi := &file_stentor_v1_api_proto_msgTypes[244]
+	mi := &file_stentor_v1_api_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16346,7 +16582,7 @@ func (x *PushDevice) String() string {
 func (*PushDevice) ProtoMessage() {}
 
 func (x *PushDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[244]
+	mi := &file_stentor_v1_api_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16359,7 +16595,7 @@ func (x *PushDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushDevice.ProtoReflect.Descriptor instead.
 func (*PushDevice) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{244}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *PushDevice) GetDevice() string {
@@ -16433,7 +16669,7 @@ type GetPushKeyRequest struct {
 
 func (x *GetPushKeyRequest) Reset() {
 	*x = GetPushKeyRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[245]
+	mi := &file_stentor_v1_api_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16445,7 +16681,7 @@ func (x *GetPushKeyRequest) String() string {
 func (*GetPushKeyRequest) ProtoMessage() {}
 
 func (x *GetPushKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[245]
+	mi := &file_stentor_v1_api_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16458,7 +16694,7 @@ func (x *GetPushKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPushKeyRequest.ProtoReflect.Descriptor instead.
 func (*GetPushKeyRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{245}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{249}
 }
 
 type GetPushKeyResponse struct {
@@ -16470,7 +16706,7 @@ type GetPushKeyResponse struct {
 
 func (x *GetPushKeyResponse) Reset() {
 	*x = GetPushKeyResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[246]
+	mi := &file_stentor_v1_api_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16482,7 +16718,7 @@ func (x *GetPushKeyResponse) String() string {
 func (*GetPushKeyResponse) ProtoMessage() {}
 
 func (x *GetPushKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[246]
+	mi := &file_stentor_v1_api_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16495,7 +16731,7 @@ func (x *GetPushKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPushKeyResponse.ProtoReflect.Descriptor instead.
 func (*GetPushKeyResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{246}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *GetPushKeyResponse) GetVapidKey() string {
@@ -16520,7 +16756,7 @@ type RegisterPushRequest struct {
 
 func (x *RegisterPushRequest) Reset() {
 	*x = RegisterPushRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[247]
+	mi := &file_stentor_v1_api_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16532,7 +16768,7 @@ func (x *RegisterPushRequest) String() string {
 func (*RegisterPushRequest) ProtoMessage() {}
 
 func (x *RegisterPushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[247]
+	mi := &file_stentor_v1_api_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16545,7 +16781,7 @@ func (x *RegisterPushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterPushRequest.ProtoReflect.Descriptor instead.
 func (*RegisterPushRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{247}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *RegisterPushRequest) GetUser() string {
@@ -16593,7 +16829,7 @@ type UnregisterPushRequest struct {
 
 func (x *UnregisterPushRequest) Reset() {
 	*x = UnregisterPushRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[248]
+	mi := &file_stentor_v1_api_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16605,7 +16841,7 @@ func (x *UnregisterPushRequest) String() string {
 func (*UnregisterPushRequest) ProtoMessage() {}
 
 func (x *UnregisterPushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[248]
+	mi := &file_stentor_v1_api_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16618,7 +16854,7 @@ func (x *UnregisterPushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterPushRequest.ProtoReflect.Descriptor instead.
 func (*UnregisterPushRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{248}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *UnregisterPushRequest) GetUser() string {
@@ -16645,7 +16881,7 @@ type GetPushSettingsRequest struct {
 
 func (x *GetPushSettingsRequest) Reset() {
 	*x = GetPushSettingsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[249]
+	mi := &file_stentor_v1_api_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16657,7 +16893,7 @@ func (x *GetPushSettingsRequest) String() string {
 func (*GetPushSettingsRequest) ProtoMessage() {}
 
 func (x *GetPushSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[249]
+	mi := &file_stentor_v1_api_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16670,7 +16906,7 @@ func (x *GetPushSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPushSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetPushSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{249}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *GetPushSettingsRequest) GetUser() string {
@@ -16702,7 +16938,7 @@ type SetPushPreferencesRequest struct {
 
 func (x *SetPushPreferencesRequest) Reset() {
 	*x = SetPushPreferencesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[250]
+	mi := &file_stentor_v1_api_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16714,7 +16950,7 @@ func (x *SetPushPreferencesRequest) String() string {
 func (*SetPushPreferencesRequest) ProtoMessage() {}
 
 func (x *SetPushPreferencesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[250]
+	mi := &file_stentor_v1_api_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16727,7 +16963,7 @@ func (x *SetPushPreferencesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPushPreferencesRequest.ProtoReflect.Descriptor instead.
 func (*SetPushPreferencesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{250}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *SetPushPreferencesRequest) GetUser() string {
@@ -16777,7 +17013,7 @@ type ExplainPushRequest struct {
 
 func (x *ExplainPushRequest) Reset() {
 	*x = ExplainPushRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[251]
+	mi := &file_stentor_v1_api_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16789,7 +17025,7 @@ func (x *ExplainPushRequest) String() string {
 func (*ExplainPushRequest) ProtoMessage() {}
 
 func (x *ExplainPushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[251]
+	mi := &file_stentor_v1_api_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16802,7 +17038,7 @@ func (x *ExplainPushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPushRequest.ProtoReflect.Descriptor instead.
 func (*ExplainPushRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{251}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *ExplainPushRequest) GetUser() string {
@@ -16835,7 +17071,7 @@ type ExplainPushResponse struct {
 
 func (x *ExplainPushResponse) Reset() {
 	*x = ExplainPushResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[252]
+	mi := &file_stentor_v1_api_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16847,7 +17083,7 @@ func (x *ExplainPushResponse) String() string {
 func (*ExplainPushResponse) ProtoMessage() {}
 
 func (x *ExplainPushResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[252]
+	mi := &file_stentor_v1_api_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16860,7 +17096,7 @@ func (x *ExplainPushResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPushResponse.ProtoReflect.Descriptor instead.
 func (*ExplainPushResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{252}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *ExplainPushResponse) GetDevices() []*PushDecision {
@@ -16884,7 +17120,7 @@ type PushDecision struct {
 
 func (x *PushDecision) Reset() {
 	*x = PushDecision{}
-	mi := &file_stentor_v1_api_proto_msgTypes[253]
+	mi := &file_stentor_v1_api_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16896,7 +17132,7 @@ func (x *PushDecision) String() string {
 func (*PushDecision) ProtoMessage() {}
 
 func (x *PushDecision) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[253]
+	mi := &file_stentor_v1_api_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16909,7 +17145,7 @@ func (x *PushDecision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushDecision.ProtoReflect.Descriptor instead.
 func (*PushDecision) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{253}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *PushDecision) GetDevice() string {
@@ -16969,7 +17205,7 @@ type PushAttempt struct {
 
 func (x *PushAttempt) Reset() {
 	*x = PushAttempt{}
-	mi := &file_stentor_v1_api_proto_msgTypes[254]
+	mi := &file_stentor_v1_api_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16981,7 +17217,7 @@ func (x *PushAttempt) String() string {
 func (*PushAttempt) ProtoMessage() {}
 
 func (x *PushAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[254]
+	mi := &file_stentor_v1_api_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16994,7 +17230,7 @@ func (x *PushAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushAttempt.ProtoReflect.Descriptor instead.
 func (*PushAttempt) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{254}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *PushAttempt) GetDevice() string {
@@ -17043,7 +17279,7 @@ type TestPushRequest struct {
 
 func (x *TestPushRequest) Reset() {
 	*x = TestPushRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[255]
+	mi := &file_stentor_v1_api_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17055,7 +17291,7 @@ func (x *TestPushRequest) String() string {
 func (*TestPushRequest) ProtoMessage() {}
 
 func (x *TestPushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[255]
+	mi := &file_stentor_v1_api_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17068,7 +17304,7 @@ func (x *TestPushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestPushRequest.ProtoReflect.Descriptor instead.
 func (*TestPushRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{255}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *TestPushRequest) GetUser() string {
@@ -17094,7 +17330,7 @@ type TestPushResponse struct {
 
 func (x *TestPushResponse) Reset() {
 	*x = TestPushResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[256]
+	mi := &file_stentor_v1_api_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17106,7 +17342,7 @@ func (x *TestPushResponse) String() string {
 func (*TestPushResponse) ProtoMessage() {}
 
 func (x *TestPushResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[256]
+	mi := &file_stentor_v1_api_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17119,7 +17355,7 @@ func (x *TestPushResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestPushResponse.ProtoReflect.Descriptor instead.
 func (*TestPushResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{256}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *TestPushResponse) GetAttempts() []*PushAttempt {
@@ -17163,7 +17399,7 @@ type PushPayload struct {
 
 func (x *PushPayload) Reset() {
 	*x = PushPayload{}
-	mi := &file_stentor_v1_api_proto_msgTypes[257]
+	mi := &file_stentor_v1_api_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17175,7 +17411,7 @@ func (x *PushPayload) String() string {
 func (*PushPayload) ProtoMessage() {}
 
 func (x *PushPayload) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[257]
+	mi := &file_stentor_v1_api_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17188,7 +17424,7 @@ func (x *PushPayload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushPayload.ProtoReflect.Descriptor instead.
 func (*PushPayload) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{257}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *PushPayload) GetApp() string {
@@ -17339,7 +17575,7 @@ type GetPushDeliveryRequest struct {
 
 func (x *GetPushDeliveryRequest) Reset() {
 	*x = GetPushDeliveryRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[258]
+	mi := &file_stentor_v1_api_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17351,7 +17587,7 @@ func (x *GetPushDeliveryRequest) String() string {
 func (*GetPushDeliveryRequest) ProtoMessage() {}
 
 func (x *GetPushDeliveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[258]
+	mi := &file_stentor_v1_api_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17364,7 +17600,7 @@ func (x *GetPushDeliveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPushDeliveryRequest.ProtoReflect.Descriptor instead.
 func (*GetPushDeliveryRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{258}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{262}
 }
 
 // Unset fields are unchanged. Refused with BAD_TIME, MALFORMED or ADDRESS_DENIED.
@@ -17380,7 +17616,7 @@ type SetPushDeliveryRequest struct {
 
 func (x *SetPushDeliveryRequest) Reset() {
 	*x = SetPushDeliveryRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[259]
+	mi := &file_stentor_v1_api_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17392,7 +17628,7 @@ func (x *SetPushDeliveryRequest) String() string {
 func (*SetPushDeliveryRequest) ProtoMessage() {}
 
 func (x *SetPushDeliveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[259]
+	mi := &file_stentor_v1_api_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17405,7 +17641,7 @@ func (x *SetPushDeliveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPushDeliveryRequest.ProtoReflect.Descriptor instead.
 func (*SetPushDeliveryRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{259}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *SetPushDeliveryRequest) GetDelayMs() uint32 {
@@ -17442,7 +17678,7 @@ type PushDelivery struct {
 
 func (x *PushDelivery) Reset() {
 	*x = PushDelivery{}
-	mi := &file_stentor_v1_api_proto_msgTypes[260]
+	mi := &file_stentor_v1_api_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17454,7 +17690,7 @@ func (x *PushDelivery) String() string {
 func (*PushDelivery) ProtoMessage() {}
 
 func (x *PushDelivery) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[260]
+	mi := &file_stentor_v1_api_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17467,7 +17703,7 @@ func (x *PushDelivery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushDelivery.ProtoReflect.Descriptor instead.
 func (*PushDelivery) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{260}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *PushDelivery) GetActive() bool {
@@ -17513,7 +17749,7 @@ type GetPushProvidersRequest struct {
 
 func (x *GetPushProvidersRequest) Reset() {
 	*x = GetPushProvidersRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[261]
+	mi := &file_stentor_v1_api_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17525,7 +17761,7 @@ func (x *GetPushProvidersRequest) String() string {
 func (*GetPushProvidersRequest) ProtoMessage() {}
 
 func (x *GetPushProvidersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[261]
+	mi := &file_stentor_v1_api_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17538,7 +17774,7 @@ func (x *GetPushProvidersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPushProvidersRequest.ProtoReflect.Descriptor instead.
 func (*GetPushProvidersRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{261}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{265}
 }
 
 // A section that is not set stays as it is.
@@ -17559,7 +17795,7 @@ type SetPushProvidersRequest struct {
 
 func (x *SetPushProvidersRequest) Reset() {
 	*x = SetPushProvidersRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[262]
+	mi := &file_stentor_v1_api_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17571,7 +17807,7 @@ func (x *SetPushProvidersRequest) String() string {
 func (*SetPushProvidersRequest) ProtoMessage() {}
 
 func (x *SetPushProvidersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[262]
+	mi := &file_stentor_v1_api_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17584,7 +17820,7 @@ func (x *SetPushProvidersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPushProvidersRequest.ProtoReflect.Descriptor instead.
 func (*SetPushProvidersRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{262}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *SetPushProvidersRequest) GetVapid() *SetVapid {
@@ -17653,7 +17889,7 @@ type PushTexts struct {
 
 func (x *PushTexts) Reset() {
 	*x = PushTexts{}
-	mi := &file_stentor_v1_api_proto_msgTypes[263]
+	mi := &file_stentor_v1_api_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17665,7 +17901,7 @@ func (x *PushTexts) String() string {
 func (*PushTexts) ProtoMessage() {}
 
 func (x *PushTexts) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[263]
+	mi := &file_stentor_v1_api_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17678,7 +17914,7 @@ func (x *PushTexts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushTexts.ProtoReflect.Descriptor instead.
 func (*PushTexts) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{263}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{267}
 }
 
 func (x *PushTexts) GetTexts() map[string]string {
@@ -17700,7 +17936,7 @@ type SetVapid struct {
 
 func (x *SetVapid) Reset() {
 	*x = SetVapid{}
-	mi := &file_stentor_v1_api_proto_msgTypes[264]
+	mi := &file_stentor_v1_api_proto_msgTypes[268]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17712,7 +17948,7 @@ func (x *SetVapid) String() string {
 func (*SetVapid) ProtoMessage() {}
 
 func (x *SetVapid) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[264]
+	mi := &file_stentor_v1_api_proto_msgTypes[268]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17725,7 +17961,7 @@ func (x *SetVapid) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVapid.ProtoReflect.Descriptor instead.
 func (*SetVapid) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{264}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{268}
 }
 
 func (x *SetVapid) GetSubject() string {
@@ -17764,7 +18000,7 @@ type SetApns struct {
 
 func (x *SetApns) Reset() {
 	*x = SetApns{}
-	mi := &file_stentor_v1_api_proto_msgTypes[265]
+	mi := &file_stentor_v1_api_proto_msgTypes[269]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17776,7 +18012,7 @@ func (x *SetApns) String() string {
 func (*SetApns) ProtoMessage() {}
 
 func (x *SetApns) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[265]
+	mi := &file_stentor_v1_api_proto_msgTypes[269]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17789,7 +18025,7 @@ func (x *SetApns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetApns.ProtoReflect.Descriptor instead.
 func (*SetApns) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{265}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{269}
 }
 
 func (x *SetApns) GetTeamId() string {
@@ -17854,7 +18090,7 @@ type SetFcm struct {
 
 func (x *SetFcm) Reset() {
 	*x = SetFcm{}
-	mi := &file_stentor_v1_api_proto_msgTypes[266]
+	mi := &file_stentor_v1_api_proto_msgTypes[270]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17866,7 +18102,7 @@ func (x *SetFcm) String() string {
 func (*SetFcm) ProtoMessage() {}
 
 func (x *SetFcm) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[266]
+	mi := &file_stentor_v1_api_proto_msgTypes[270]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17879,7 +18115,7 @@ func (x *SetFcm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFcm.ProtoReflect.Descriptor instead.
 func (*SetFcm) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{266}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{270}
 }
 
 func (x *SetFcm) GetServiceAccount() string {
@@ -17932,7 +18168,7 @@ type PushProviders struct {
 
 func (x *PushProviders) Reset() {
 	*x = PushProviders{}
-	mi := &file_stentor_v1_api_proto_msgTypes[267]
+	mi := &file_stentor_v1_api_proto_msgTypes[271]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17944,7 +18180,7 @@ func (x *PushProviders) String() string {
 func (*PushProviders) ProtoMessage() {}
 
 func (x *PushProviders) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[267]
+	mi := &file_stentor_v1_api_proto_msgTypes[271]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17957,7 +18193,7 @@ func (x *PushProviders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushProviders.ProtoReflect.Descriptor instead.
 func (*PushProviders) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{267}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{271}
 }
 
 func (x *PushProviders) GetWebPush() *WebPushProvider {
@@ -18012,7 +18248,7 @@ type WebPushProvider struct {
 
 func (x *WebPushProvider) Reset() {
 	*x = WebPushProvider{}
-	mi := &file_stentor_v1_api_proto_msgTypes[268]
+	mi := &file_stentor_v1_api_proto_msgTypes[272]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18024,7 +18260,7 @@ func (x *WebPushProvider) String() string {
 func (*WebPushProvider) ProtoMessage() {}
 
 func (x *WebPushProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[268]
+	mi := &file_stentor_v1_api_proto_msgTypes[272]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18037,7 +18273,7 @@ func (x *WebPushProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebPushProvider.ProtoReflect.Descriptor instead.
 func (*WebPushProvider) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{268}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{272}
 }
 
 func (x *WebPushProvider) GetPublicKey() string {
@@ -18067,7 +18303,7 @@ type ApnsProvider struct {
 
 func (x *ApnsProvider) Reset() {
 	*x = ApnsProvider{}
-	mi := &file_stentor_v1_api_proto_msgTypes[269]
+	mi := &file_stentor_v1_api_proto_msgTypes[273]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18079,7 +18315,7 @@ func (x *ApnsProvider) String() string {
 func (*ApnsProvider) ProtoMessage() {}
 
 func (x *ApnsProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[269]
+	mi := &file_stentor_v1_api_proto_msgTypes[273]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18092,7 +18328,7 @@ func (x *ApnsProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApnsProvider.ProtoReflect.Descriptor instead.
 func (*ApnsProvider) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{269}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{273}
 }
 
 func (x *ApnsProvider) GetTeamId() string {
@@ -18144,7 +18380,7 @@ type FcmProvider struct {
 
 func (x *FcmProvider) Reset() {
 	*x = FcmProvider{}
-	mi := &file_stentor_v1_api_proto_msgTypes[270]
+	mi := &file_stentor_v1_api_proto_msgTypes[274]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18156,7 +18392,7 @@ func (x *FcmProvider) String() string {
 func (*FcmProvider) ProtoMessage() {}
 
 func (x *FcmProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[270]
+	mi := &file_stentor_v1_api_proto_msgTypes[274]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18169,7 +18405,7 @@ func (x *FcmProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FcmProvider.ProtoReflect.Descriptor instead.
 func (*FcmProvider) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{270}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{274}
 }
 
 func (x *FcmProvider) GetProjectId() string {
@@ -18233,7 +18469,7 @@ type SearchRequest struct {
 
 func (x *SearchRequest) Reset() {
 	*x = SearchRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[271]
+	mi := &file_stentor_v1_api_proto_msgTypes[275]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18245,7 +18481,7 @@ func (x *SearchRequest) String() string {
 func (*SearchRequest) ProtoMessage() {}
 
 func (x *SearchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[271]
+	mi := &file_stentor_v1_api_proto_msgTypes[275]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18258,7 +18494,7 @@ func (x *SearchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchRequest.ProtoReflect.Descriptor instead.
 func (*SearchRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{271}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{275}
 }
 
 func (x *SearchRequest) GetQuery() string {
@@ -18343,7 +18579,7 @@ type SearchResponse struct {
 
 func (x *SearchResponse) Reset() {
 	*x = SearchResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[272]
+	mi := &file_stentor_v1_api_proto_msgTypes[276]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18355,7 +18591,7 @@ func (x *SearchResponse) String() string {
 func (*SearchResponse) ProtoMessage() {}
 
 func (x *SearchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[272]
+	mi := &file_stentor_v1_api_proto_msgTypes[276]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18368,7 +18604,7 @@ func (x *SearchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchResponse.ProtoReflect.Descriptor instead.
 func (*SearchResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{272}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{276}
 }
 
 func (x *SearchResponse) GetHits() []*SearchHit {
@@ -18412,7 +18648,7 @@ type SearchHit struct {
 
 func (x *SearchHit) Reset() {
 	*x = SearchHit{}
-	mi := &file_stentor_v1_api_proto_msgTypes[273]
+	mi := &file_stentor_v1_api_proto_msgTypes[277]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18424,7 +18660,7 @@ func (x *SearchHit) String() string {
 func (*SearchHit) ProtoMessage() {}
 
 func (x *SearchHit) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[273]
+	mi := &file_stentor_v1_api_proto_msgTypes[277]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18437,7 +18673,7 @@ func (x *SearchHit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchHit.ProtoReflect.Descriptor instead.
 func (*SearchHit) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{273}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{277}
 }
 
 func (x *SearchHit) GetConversation() string {
@@ -18486,7 +18722,7 @@ type Highlight struct {
 
 func (x *Highlight) Reset() {
 	*x = Highlight{}
-	mi := &file_stentor_v1_api_proto_msgTypes[274]
+	mi := &file_stentor_v1_api_proto_msgTypes[278]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18498,7 +18734,7 @@ func (x *Highlight) String() string {
 func (*Highlight) ProtoMessage() {}
 
 func (x *Highlight) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[274]
+	mi := &file_stentor_v1_api_proto_msgTypes[278]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18511,7 +18747,7 @@ func (x *Highlight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Highlight.ProtoReflect.Descriptor instead.
 func (*Highlight) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{274}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{278}
 }
 
 func (x *Highlight) GetStart() uint32 {
@@ -18536,7 +18772,7 @@ type GetSearchStatusRequest struct {
 
 func (x *GetSearchStatusRequest) Reset() {
 	*x = GetSearchStatusRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[275]
+	mi := &file_stentor_v1_api_proto_msgTypes[279]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18548,7 +18784,7 @@ func (x *GetSearchStatusRequest) String() string {
 func (*GetSearchStatusRequest) ProtoMessage() {}
 
 func (x *GetSearchStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[275]
+	mi := &file_stentor_v1_api_proto_msgTypes[279]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18561,7 +18797,7 @@ func (x *GetSearchStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSearchStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetSearchStatusRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{275}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{279}
 }
 
 // While apps are isolated, an app's admin gets only `state` and `languages`.
@@ -18583,7 +18819,7 @@ type SearchStatus struct {
 
 func (x *SearchStatus) Reset() {
 	*x = SearchStatus{}
-	mi := &file_stentor_v1_api_proto_msgTypes[276]
+	mi := &file_stentor_v1_api_proto_msgTypes[280]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18595,7 +18831,7 @@ func (x *SearchStatus) String() string {
 func (*SearchStatus) ProtoMessage() {}
 
 func (x *SearchStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[276]
+	mi := &file_stentor_v1_api_proto_msgTypes[280]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18608,7 +18844,7 @@ func (x *SearchStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchStatus.ProtoReflect.Descriptor instead.
 func (*SearchStatus) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{276}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{280}
 }
 
 func (x *SearchStatus) GetState() string {
@@ -18694,7 +18930,7 @@ type ChangeSearchRequest struct {
 
 func (x *ChangeSearchRequest) Reset() {
 	*x = ChangeSearchRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[277]
+	mi := &file_stentor_v1_api_proto_msgTypes[281]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18706,7 +18942,7 @@ func (x *ChangeSearchRequest) String() string {
 func (*ChangeSearchRequest) ProtoMessage() {}
 
 func (x *ChangeSearchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[277]
+	mi := &file_stentor_v1_api_proto_msgTypes[281]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18719,7 +18955,7 @@ func (x *ChangeSearchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSearchRequest.ProtoReflect.Descriptor instead.
 func (*ChangeSearchRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{277}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{281}
 }
 
 func (x *ChangeSearchRequest) GetEnabled() bool {
@@ -18760,7 +18996,7 @@ type SearchLanguages struct {
 
 func (x *SearchLanguages) Reset() {
 	*x = SearchLanguages{}
-	mi := &file_stentor_v1_api_proto_msgTypes[278]
+	mi := &file_stentor_v1_api_proto_msgTypes[282]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18772,7 +19008,7 @@ func (x *SearchLanguages) String() string {
 func (*SearchLanguages) ProtoMessage() {}
 
 func (x *SearchLanguages) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[278]
+	mi := &file_stentor_v1_api_proto_msgTypes[282]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18785,7 +19021,7 @@ func (x *SearchLanguages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchLanguages.ProtoReflect.Descriptor instead.
 func (*SearchLanguages) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{278}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{282}
 }
 
 func (x *SearchLanguages) GetCodes() []string {
@@ -18803,7 +19039,7 @@ type ChangeSearchResponse struct {
 
 func (x *ChangeSearchResponse) Reset() {
 	*x = ChangeSearchResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[279]
+	mi := &file_stentor_v1_api_proto_msgTypes[283]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18815,7 +19051,7 @@ func (x *ChangeSearchResponse) String() string {
 func (*ChangeSearchResponse) ProtoMessage() {}
 
 func (x *ChangeSearchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[279]
+	mi := &file_stentor_v1_api_proto_msgTypes[283]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18828,7 +19064,7 @@ func (x *ChangeSearchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSearchResponse.ProtoReflect.Descriptor instead.
 func (*ChangeSearchResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{279}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{283}
 }
 
 type GetContentChecksRequest struct {
@@ -18839,7 +19075,7 @@ type GetContentChecksRequest struct {
 
 func (x *GetContentChecksRequest) Reset() {
 	*x = GetContentChecksRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[280]
+	mi := &file_stentor_v1_api_proto_msgTypes[284]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18851,7 +19087,7 @@ func (x *GetContentChecksRequest) String() string {
 func (*GetContentChecksRequest) ProtoMessage() {}
 
 func (x *GetContentChecksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[280]
+	mi := &file_stentor_v1_api_proto_msgTypes[284]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18864,7 +19100,7 @@ func (x *GetContentChecksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetContentChecksRequest.ProtoReflect.Descriptor instead.
 func (*GetContentChecksRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{280}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{284}
 }
 
 // What users' messages must pass. Admin tokens are exempt.
@@ -18878,7 +19114,7 @@ type ContentChecks struct {
 
 func (x *ContentChecks) Reset() {
 	*x = ContentChecks{}
-	mi := &file_stentor_v1_api_proto_msgTypes[281]
+	mi := &file_stentor_v1_api_proto_msgTypes[285]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18890,7 +19126,7 @@ func (x *ContentChecks) String() string {
 func (*ContentChecks) ProtoMessage() {}
 
 func (x *ContentChecks) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[281]
+	mi := &file_stentor_v1_api_proto_msgTypes[285]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18903,7 +19139,7 @@ func (x *ContentChecks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContentChecks.ProtoReflect.Descriptor instead.
 func (*ContentChecks) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{281}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{285}
 }
 
 func (x *ContentChecks) GetFilters() []*WordFilter {
@@ -18934,7 +19170,7 @@ type WordFilter struct {
 
 func (x *WordFilter) Reset() {
 	*x = WordFilter{}
-	mi := &file_stentor_v1_api_proto_msgTypes[282]
+	mi := &file_stentor_v1_api_proto_msgTypes[286]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18946,7 +19182,7 @@ func (x *WordFilter) String() string {
 func (*WordFilter) ProtoMessage() {}
 
 func (x *WordFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[282]
+	mi := &file_stentor_v1_api_proto_msgTypes[286]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18959,7 +19195,7 @@ func (x *WordFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WordFilter.ProtoReflect.Descriptor instead.
 func (*WordFilter) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{282}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{286}
 }
 
 func (x *WordFilter) GetName() string {
@@ -19007,7 +19243,7 @@ type PutWordFilterRequest struct {
 
 func (x *PutWordFilterRequest) Reset() {
 	*x = PutWordFilterRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[283]
+	mi := &file_stentor_v1_api_proto_msgTypes[287]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19019,7 +19255,7 @@ func (x *PutWordFilterRequest) String() string {
 func (*PutWordFilterRequest) ProtoMessage() {}
 
 func (x *PutWordFilterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[283]
+	mi := &file_stentor_v1_api_proto_msgTypes[287]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19032,7 +19268,7 @@ func (x *PutWordFilterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWordFilterRequest.ProtoReflect.Descriptor instead.
 func (*PutWordFilterRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{283}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{287}
 }
 
 func (x *PutWordFilterRequest) GetFilter() *WordFilter {
@@ -19053,7 +19289,7 @@ type SendHook struct {
 
 func (x *SendHook) Reset() {
 	*x = SendHook{}
-	mi := &file_stentor_v1_api_proto_msgTypes[284]
+	mi := &file_stentor_v1_api_proto_msgTypes[288]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19065,7 +19301,7 @@ func (x *SendHook) String() string {
 func (*SendHook) ProtoMessage() {}
 
 func (x *SendHook) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[284]
+	mi := &file_stentor_v1_api_proto_msgTypes[288]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19078,7 +19314,7 @@ func (x *SendHook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendHook.ProtoReflect.Descriptor instead.
 func (*SendHook) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{284}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{288}
 }
 
 func (x *SendHook) GetUrl() string {
@@ -19114,7 +19350,7 @@ type SetSendHookRequest struct {
 
 func (x *SetSendHookRequest) Reset() {
 	*x = SetSendHookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[285]
+	mi := &file_stentor_v1_api_proto_msgTypes[289]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19126,7 +19362,7 @@ func (x *SetSendHookRequest) String() string {
 func (*SetSendHookRequest) ProtoMessage() {}
 
 func (x *SetSendHookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[285]
+	mi := &file_stentor_v1_api_proto_msgTypes[289]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19139,7 +19375,7 @@ func (x *SetSendHookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSendHookRequest.ProtoReflect.Descriptor instead.
 func (*SetSendHookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{285}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{289}
 }
 
 func (x *SetSendHookRequest) GetHook() *SendHook {
@@ -19172,7 +19408,7 @@ type SetSendHookResponse struct {
 
 func (x *SetSendHookResponse) Reset() {
 	*x = SetSendHookResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[286]
+	mi := &file_stentor_v1_api_proto_msgTypes[290]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19184,7 +19420,7 @@ func (x *SetSendHookResponse) String() string {
 func (*SetSendHookResponse) ProtoMessage() {}
 
 func (x *SetSendHookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[286]
+	mi := &file_stentor_v1_api_proto_msgTypes[290]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19197,7 +19433,7 @@ func (x *SetSendHookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSendHookResponse.ProtoReflect.Descriptor instead.
 func (*SetSendHookResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{286}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{290}
 }
 
 func (x *SetSendHookResponse) GetSecret() string {
@@ -19223,7 +19459,7 @@ type ReportRequest struct {
 
 func (x *ReportRequest) Reset() {
 	*x = ReportRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[287]
+	mi := &file_stentor_v1_api_proto_msgTypes[291]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19235,7 +19471,7 @@ func (x *ReportRequest) String() string {
 func (*ReportRequest) ProtoMessage() {}
 
 func (x *ReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[287]
+	mi := &file_stentor_v1_api_proto_msgTypes[291]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19248,7 +19484,7 @@ func (x *ReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportRequest.ProtoReflect.Descriptor instead.
 func (*ReportRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{287}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{291}
 }
 
 func (x *ReportRequest) GetConversation() string {
@@ -19301,7 +19537,7 @@ type ReportResponse struct {
 
 func (x *ReportResponse) Reset() {
 	*x = ReportResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[288]
+	mi := &file_stentor_v1_api_proto_msgTypes[292]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19313,7 +19549,7 @@ func (x *ReportResponse) String() string {
 func (*ReportResponse) ProtoMessage() {}
 
 func (x *ReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[288]
+	mi := &file_stentor_v1_api_proto_msgTypes[292]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19326,7 +19562,7 @@ func (x *ReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportResponse.ProtoReflect.Descriptor instead.
 func (*ReportResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{288}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{292}
 }
 
 // One call of Moderation/Report.
@@ -19343,7 +19579,7 @@ type Complaint struct {
 
 func (x *Complaint) Reset() {
 	*x = Complaint{}
-	mi := &file_stentor_v1_api_proto_msgTypes[289]
+	mi := &file_stentor_v1_api_proto_msgTypes[293]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19355,7 +19591,7 @@ func (x *Complaint) String() string {
 func (*Complaint) ProtoMessage() {}
 
 func (x *Complaint) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[289]
+	mi := &file_stentor_v1_api_proto_msgTypes[293]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19368,7 +19604,7 @@ func (x *Complaint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Complaint.ProtoReflect.Descriptor instead.
 func (*Complaint) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{289}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{293}
 }
 
 func (x *Complaint) GetReporter() string {
@@ -19421,7 +19657,7 @@ type Resolution struct {
 
 func (x *Resolution) Reset() {
 	*x = Resolution{}
-	mi := &file_stentor_v1_api_proto_msgTypes[290]
+	mi := &file_stentor_v1_api_proto_msgTypes[294]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19433,7 +19669,7 @@ func (x *Resolution) String() string {
 func (*Resolution) ProtoMessage() {}
 
 func (x *Resolution) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[290]
+	mi := &file_stentor_v1_api_proto_msgTypes[294]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19446,7 +19682,7 @@ func (x *Resolution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resolution.ProtoReflect.Descriptor instead.
 func (*Resolution) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{290}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{294}
 }
 
 func (x *Resolution) GetRemoveMessage() bool {
@@ -19510,7 +19746,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_stentor_v1_api_proto_msgTypes[291]
+	mi := &file_stentor_v1_api_proto_msgTypes[295]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19522,7 +19758,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[291]
+	mi := &file_stentor_v1_api_proto_msgTypes[295]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19535,7 +19771,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{291}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{295}
 }
 
 func (x *Report) GetId() uint64 {
@@ -19624,7 +19860,7 @@ type ListReportsRequest struct {
 
 func (x *ListReportsRequest) Reset() {
 	*x = ListReportsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[292]
+	mi := &file_stentor_v1_api_proto_msgTypes[296]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19636,7 +19872,7 @@ func (x *ListReportsRequest) String() string {
 func (*ListReportsRequest) ProtoMessage() {}
 
 func (x *ListReportsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[292]
+	mi := &file_stentor_v1_api_proto_msgTypes[296]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19649,7 +19885,7 @@ func (x *ListReportsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReportsRequest.ProtoReflect.Descriptor instead.
 func (*ListReportsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{292}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{296}
 }
 
 func (x *ListReportsRequest) GetResolved() bool {
@@ -19712,7 +19948,7 @@ type ListReportsResponse struct {
 
 func (x *ListReportsResponse) Reset() {
 	*x = ListReportsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[293]
+	mi := &file_stentor_v1_api_proto_msgTypes[297]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19724,7 +19960,7 @@ func (x *ListReportsResponse) String() string {
 func (*ListReportsResponse) ProtoMessage() {}
 
 func (x *ListReportsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[293]
+	mi := &file_stentor_v1_api_proto_msgTypes[297]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19737,7 +19973,7 @@ func (x *ListReportsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReportsResponse.ProtoReflect.Descriptor instead.
 func (*ListReportsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{293}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{297}
 }
 
 func (x *ListReportsResponse) GetReports() []*Report {
@@ -19769,7 +20005,7 @@ type CountReportsRequest struct {
 
 func (x *CountReportsRequest) Reset() {
 	*x = CountReportsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[294]
+	mi := &file_stentor_v1_api_proto_msgTypes[298]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19781,7 +20017,7 @@ func (x *CountReportsRequest) String() string {
 func (*CountReportsRequest) ProtoMessage() {}
 
 func (x *CountReportsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[294]
+	mi := &file_stentor_v1_api_proto_msgTypes[298]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19794,7 +20030,7 @@ func (x *CountReportsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountReportsRequest.ProtoReflect.Descriptor instead.
 func (*CountReportsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{294}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{298}
 }
 
 type CountReportsResponse struct {
@@ -19806,7 +20042,7 @@ type CountReportsResponse struct {
 
 func (x *CountReportsResponse) Reset() {
 	*x = CountReportsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[295]
+	mi := &file_stentor_v1_api_proto_msgTypes[299]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19818,7 +20054,7 @@ func (x *CountReportsResponse) String() string {
 func (*CountReportsResponse) ProtoMessage() {}
 
 func (x *CountReportsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[295]
+	mi := &file_stentor_v1_api_proto_msgTypes[299]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19831,7 +20067,7 @@ func (x *CountReportsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountReportsResponse.ProtoReflect.Descriptor instead.
 func (*CountReportsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{295}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{299}
 }
 
 func (x *CountReportsResponse) GetOpen() uint32 {
@@ -19851,7 +20087,7 @@ type GetReportRequest struct {
 
 func (x *GetReportRequest) Reset() {
 	*x = GetReportRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[296]
+	mi := &file_stentor_v1_api_proto_msgTypes[300]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19863,7 +20099,7 @@ func (x *GetReportRequest) String() string {
 func (*GetReportRequest) ProtoMessage() {}
 
 func (x *GetReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[296]
+	mi := &file_stentor_v1_api_proto_msgTypes[300]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19876,7 +20112,7 @@ func (x *GetReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReportRequest.ProtoReflect.Descriptor instead.
 func (*GetReportRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{296}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{300}
 }
 
 func (x *GetReportRequest) GetId() uint64 {
@@ -19899,7 +20135,7 @@ type GetReportResponse struct {
 
 func (x *GetReportResponse) Reset() {
 	*x = GetReportResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[297]
+	mi := &file_stentor_v1_api_proto_msgTypes[301]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19911,7 +20147,7 @@ func (x *GetReportResponse) String() string {
 func (*GetReportResponse) ProtoMessage() {}
 
 func (x *GetReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[297]
+	mi := &file_stentor_v1_api_proto_msgTypes[301]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19924,7 +20160,7 @@ func (x *GetReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReportResponse.ProtoReflect.Descriptor instead.
 func (*GetReportResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{297}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{301}
 }
 
 func (x *GetReportResponse) GetReport() *Report {
@@ -19963,7 +20199,7 @@ type ResolveReportRequest struct {
 
 func (x *ResolveReportRequest) Reset() {
 	*x = ResolveReportRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[298]
+	mi := &file_stentor_v1_api_proto_msgTypes[302]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19975,7 +20211,7 @@ func (x *ResolveReportRequest) String() string {
 func (*ResolveReportRequest) ProtoMessage() {}
 
 func (x *ResolveReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[298]
+	mi := &file_stentor_v1_api_proto_msgTypes[302]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19988,7 +20224,7 @@ func (x *ResolveReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveReportRequest.ProtoReflect.Descriptor instead.
 func (*ResolveReportRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{298}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{302}
 }
 
 func (x *ResolveReportRequest) GetId() uint64 {
@@ -20055,7 +20291,7 @@ type AuditRecord struct {
 
 func (x *AuditRecord) Reset() {
 	*x = AuditRecord{}
-	mi := &file_stentor_v1_api_proto_msgTypes[299]
+	mi := &file_stentor_v1_api_proto_msgTypes[303]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20067,7 +20303,7 @@ func (x *AuditRecord) String() string {
 func (*AuditRecord) ProtoMessage() {}
 
 func (x *AuditRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[299]
+	mi := &file_stentor_v1_api_proto_msgTypes[303]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20080,7 +20316,7 @@ func (x *AuditRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRecord.ProtoReflect.Descriptor instead.
 func (*AuditRecord) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{299}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{303}
 }
 
 func (x *AuditRecord) GetId() uint64 {
@@ -20192,7 +20428,7 @@ type ListAuditRecordsRequest struct {
 
 func (x *ListAuditRecordsRequest) Reset() {
 	*x = ListAuditRecordsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[300]
+	mi := &file_stentor_v1_api_proto_msgTypes[304]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20204,7 +20440,7 @@ func (x *ListAuditRecordsRequest) String() string {
 func (*ListAuditRecordsRequest) ProtoMessage() {}
 
 func (x *ListAuditRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[300]
+	mi := &file_stentor_v1_api_proto_msgTypes[304]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20217,7 +20453,7 @@ func (x *ListAuditRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditRecordsRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{300}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{304}
 }
 
 func (x *ListAuditRecordsRequest) GetCluster() bool {
@@ -20294,7 +20530,7 @@ type ListAuditRecordsResponse struct {
 
 func (x *ListAuditRecordsResponse) Reset() {
 	*x = ListAuditRecordsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[301]
+	mi := &file_stentor_v1_api_proto_msgTypes[305]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20306,7 +20542,7 @@ func (x *ListAuditRecordsResponse) String() string {
 func (*ListAuditRecordsResponse) ProtoMessage() {}
 
 func (x *ListAuditRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[301]
+	mi := &file_stentor_v1_api_proto_msgTypes[305]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20319,7 +20555,7 @@ func (x *ListAuditRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditRecordsResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{301}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{305}
 }
 
 func (x *ListAuditRecordsResponse) GetRecords() []*AuditRecord {
@@ -20353,7 +20589,7 @@ type SetAuditRetentionRequest struct {
 
 func (x *SetAuditRetentionRequest) Reset() {
 	*x = SetAuditRetentionRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[302]
+	mi := &file_stentor_v1_api_proto_msgTypes[306]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20365,7 +20601,7 @@ func (x *SetAuditRetentionRequest) String() string {
 func (*SetAuditRetentionRequest) ProtoMessage() {}
 
 func (x *SetAuditRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[302]
+	mi := &file_stentor_v1_api_proto_msgTypes[306]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20378,7 +20614,7 @@ func (x *SetAuditRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAuditRetentionRequest.ProtoReflect.Descriptor instead.
 func (*SetAuditRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{302}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{306}
 }
 
 func (x *SetAuditRetentionRequest) GetRetentionMs() uint64 {
@@ -20396,7 +20632,7 @@ type SetAuditRetentionResponse struct {
 
 func (x *SetAuditRetentionResponse) Reset() {
 	*x = SetAuditRetentionResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[303]
+	mi := &file_stentor_v1_api_proto_msgTypes[307]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20408,7 +20644,7 @@ func (x *SetAuditRetentionResponse) String() string {
 func (*SetAuditRetentionResponse) ProtoMessage() {}
 
 func (x *SetAuditRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[303]
+	mi := &file_stentor_v1_api_proto_msgTypes[307]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20421,7 +20657,7 @@ func (x *SetAuditRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAuditRetentionResponse.ProtoReflect.Descriptor instead.
 func (*SetAuditRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{303}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{307}
 }
 
 // A running call.
@@ -20444,7 +20680,7 @@ type CallState struct {
 
 func (x *CallState) Reset() {
 	*x = CallState{}
-	mi := &file_stentor_v1_api_proto_msgTypes[304]
+	mi := &file_stentor_v1_api_proto_msgTypes[308]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20456,7 +20692,7 @@ func (x *CallState) String() string {
 func (*CallState) ProtoMessage() {}
 
 func (x *CallState) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[304]
+	mi := &file_stentor_v1_api_proto_msgTypes[308]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20469,7 +20705,7 @@ func (x *CallState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallState.ProtoReflect.Descriptor instead.
 func (*CallState) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{304}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{308}
 }
 
 func (x *CallState) GetCall() uint64 {
@@ -20560,7 +20796,7 @@ type CallDevice struct {
 
 func (x *CallDevice) Reset() {
 	*x = CallDevice{}
-	mi := &file_stentor_v1_api_proto_msgTypes[305]
+	mi := &file_stentor_v1_api_proto_msgTypes[309]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20572,7 +20808,7 @@ func (x *CallDevice) String() string {
 func (*CallDevice) ProtoMessage() {}
 
 func (x *CallDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[305]
+	mi := &file_stentor_v1_api_proto_msgTypes[309]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20585,7 +20821,7 @@ func (x *CallDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallDevice.ProtoReflect.Descriptor instead.
 func (*CallDevice) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{305}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{309}
 }
 
 func (x *CallDevice) GetUser() string {
@@ -20627,7 +20863,7 @@ type StartCallRequest struct {
 
 func (x *StartCallRequest) Reset() {
 	*x = StartCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[306]
+	mi := &file_stentor_v1_api_proto_msgTypes[310]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20639,7 +20875,7 @@ func (x *StartCallRequest) String() string {
 func (*StartCallRequest) ProtoMessage() {}
 
 func (x *StartCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[306]
+	mi := &file_stentor_v1_api_proto_msgTypes[310]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20652,7 +20888,7 @@ func (x *StartCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartCallRequest.ProtoReflect.Descriptor instead.
 func (*StartCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{306}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{310}
 }
 
 func (x *StartCallRequest) GetConversation() string {
@@ -20725,7 +20961,7 @@ type JoinCallRequest struct {
 
 func (x *JoinCallRequest) Reset() {
 	*x = JoinCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[307]
+	mi := &file_stentor_v1_api_proto_msgTypes[311]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20737,7 +20973,7 @@ func (x *JoinCallRequest) String() string {
 func (*JoinCallRequest) ProtoMessage() {}
 
 func (x *JoinCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[307]
+	mi := &file_stentor_v1_api_proto_msgTypes[311]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20750,7 +20986,7 @@ func (x *JoinCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinCallRequest.ProtoReflect.Descriptor instead.
 func (*JoinCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{307}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{311}
 }
 
 func (x *JoinCallRequest) GetConversation() string {
@@ -20795,7 +21031,7 @@ type JoinCallResponse struct {
 
 func (x *JoinCallResponse) Reset() {
 	*x = JoinCallResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[308]
+	mi := &file_stentor_v1_api_proto_msgTypes[312]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20807,7 +21043,7 @@ func (x *JoinCallResponse) String() string {
 func (*JoinCallResponse) ProtoMessage() {}
 
 func (x *JoinCallResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[308]
+	mi := &file_stentor_v1_api_proto_msgTypes[312]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20820,7 +21056,7 @@ func (x *JoinCallResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinCallResponse.ProtoReflect.Descriptor instead.
 func (*JoinCallResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{308}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{312}
 }
 
 func (x *JoinCallResponse) GetCall() *CallState {
@@ -20877,7 +21113,7 @@ type IceServer struct {
 
 func (x *IceServer) Reset() {
 	*x = IceServer{}
-	mi := &file_stentor_v1_api_proto_msgTypes[309]
+	mi := &file_stentor_v1_api_proto_msgTypes[313]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20889,7 +21125,7 @@ func (x *IceServer) String() string {
 func (*IceServer) ProtoMessage() {}
 
 func (x *IceServer) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[309]
+	mi := &file_stentor_v1_api_proto_msgTypes[313]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20902,7 +21138,7 @@ func (x *IceServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IceServer.ProtoReflect.Descriptor instead.
 func (*IceServer) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{309}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{313}
 }
 
 func (x *IceServer) GetUrls() []string {
@@ -20936,7 +21172,7 @@ type LiveKitAccess struct {
 
 func (x *LiveKitAccess) Reset() {
 	*x = LiveKitAccess{}
-	mi := &file_stentor_v1_api_proto_msgTypes[310]
+	mi := &file_stentor_v1_api_proto_msgTypes[314]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20948,7 +21184,7 @@ func (x *LiveKitAccess) String() string {
 func (*LiveKitAccess) ProtoMessage() {}
 
 func (x *LiveKitAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[310]
+	mi := &file_stentor_v1_api_proto_msgTypes[314]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20961,7 +21197,7 @@ func (x *LiveKitAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveKitAccess.ProtoReflect.Descriptor instead.
 func (*LiveKitAccess) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{310}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{314}
 }
 
 func (x *LiveKitAccess) GetUrl() string {
@@ -20990,7 +21226,7 @@ type DeclineCallRequest struct {
 
 func (x *DeclineCallRequest) Reset() {
 	*x = DeclineCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[311]
+	mi := &file_stentor_v1_api_proto_msgTypes[315]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21002,7 +21238,7 @@ func (x *DeclineCallRequest) String() string {
 func (*DeclineCallRequest) ProtoMessage() {}
 
 func (x *DeclineCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[311]
+	mi := &file_stentor_v1_api_proto_msgTypes[315]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21015,7 +21251,7 @@ func (x *DeclineCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclineCallRequest.ProtoReflect.Descriptor instead.
 func (*DeclineCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{311}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{315}
 }
 
 func (x *DeclineCallRequest) GetConversation() string {
@@ -21052,7 +21288,7 @@ type LeaveCallRequest struct {
 
 func (x *LeaveCallRequest) Reset() {
 	*x = LeaveCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[312]
+	mi := &file_stentor_v1_api_proto_msgTypes[316]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21064,7 +21300,7 @@ func (x *LeaveCallRequest) String() string {
 func (*LeaveCallRequest) ProtoMessage() {}
 
 func (x *LeaveCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[312]
+	mi := &file_stentor_v1_api_proto_msgTypes[316]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21077,7 +21313,7 @@ func (x *LeaveCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveCallRequest.ProtoReflect.Descriptor instead.
 func (*LeaveCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{312}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{316}
 }
 
 func (x *LeaveCallRequest) GetConversation() string {
@@ -21119,7 +21355,7 @@ type EndCallRequest struct {
 
 func (x *EndCallRequest) Reset() {
 	*x = EndCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[313]
+	mi := &file_stentor_v1_api_proto_msgTypes[317]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21131,7 +21367,7 @@ func (x *EndCallRequest) String() string {
 func (*EndCallRequest) ProtoMessage() {}
 
 func (x *EndCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[313]
+	mi := &file_stentor_v1_api_proto_msgTypes[317]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21144,7 +21380,7 @@ func (x *EndCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndCallRequest.ProtoReflect.Descriptor instead.
 func (*EndCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{313}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{317}
 }
 
 func (x *EndCallRequest) GetConversation() string {
@@ -21174,7 +21410,7 @@ type RenewCallRequest struct {
 
 func (x *RenewCallRequest) Reset() {
 	*x = RenewCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[314]
+	mi := &file_stentor_v1_api_proto_msgTypes[318]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21186,7 +21422,7 @@ func (x *RenewCallRequest) String() string {
 func (*RenewCallRequest) ProtoMessage() {}
 
 func (x *RenewCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[314]
+	mi := &file_stentor_v1_api_proto_msgTypes[318]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21199,7 +21435,7 @@ func (x *RenewCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCallRequest.ProtoReflect.Descriptor instead.
 func (*RenewCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{314}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{318}
 }
 
 func (x *RenewCallRequest) GetConversation() string {
@@ -21239,7 +21475,7 @@ type GetCallRequest struct {
 
 func (x *GetCallRequest) Reset() {
 	*x = GetCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[315]
+	mi := &file_stentor_v1_api_proto_msgTypes[319]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21251,7 +21487,7 @@ func (x *GetCallRequest) String() string {
 func (*GetCallRequest) ProtoMessage() {}
 
 func (x *GetCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[315]
+	mi := &file_stentor_v1_api_proto_msgTypes[319]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21264,7 +21500,7 @@ func (x *GetCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCallRequest.ProtoReflect.Descriptor instead.
 func (*GetCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{315}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{319}
 }
 
 func (x *GetCallRequest) GetConversation() string {
@@ -21284,7 +21520,7 @@ type CallResponse struct {
 
 func (x *CallResponse) Reset() {
 	*x = CallResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[316]
+	mi := &file_stentor_v1_api_proto_msgTypes[320]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21296,7 +21532,7 @@ func (x *CallResponse) String() string {
 func (*CallResponse) ProtoMessage() {}
 
 func (x *CallResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[316]
+	mi := &file_stentor_v1_api_proto_msgTypes[320]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21309,7 +21545,7 @@ func (x *CallResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallResponse.ProtoReflect.Descriptor instead.
 func (*CallResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{316}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{320}
 }
 
 func (x *CallResponse) GetCall() *CallState {
@@ -21338,7 +21574,7 @@ type EnableEncryptionRequest struct {
 
 func (x *EnableEncryptionRequest) Reset() {
 	*x = EnableEncryptionRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[317]
+	mi := &file_stentor_v1_api_proto_msgTypes[321]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21350,7 +21586,7 @@ func (x *EnableEncryptionRequest) String() string {
 func (*EnableEncryptionRequest) ProtoMessage() {}
 
 func (x *EnableEncryptionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[317]
+	mi := &file_stentor_v1_api_proto_msgTypes[321]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21363,7 +21599,7 @@ func (x *EnableEncryptionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnableEncryptionRequest.ProtoReflect.Descriptor instead.
 func (*EnableEncryptionRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{317}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{321}
 }
 
 func (x *EnableEncryptionRequest) GetConversation() string {
@@ -21399,7 +21635,7 @@ type CommitRequest struct {
 
 func (x *CommitRequest) Reset() {
 	*x = CommitRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[318]
+	mi := &file_stentor_v1_api_proto_msgTypes[322]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21411,7 +21647,7 @@ func (x *CommitRequest) String() string {
 func (*CommitRequest) ProtoMessage() {}
 
 func (x *CommitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[318]
+	mi := &file_stentor_v1_api_proto_msgTypes[322]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21424,7 +21660,7 @@ func (x *CommitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRequest.ProtoReflect.Descriptor instead.
 func (*CommitRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{318}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{322}
 }
 
 func (x *CommitRequest) GetConversation() string {
@@ -21486,7 +21722,7 @@ type CommitResponse struct {
 
 func (x *CommitResponse) Reset() {
 	*x = CommitResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[319]
+	mi := &file_stentor_v1_api_proto_msgTypes[323]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21498,7 +21734,7 @@ func (x *CommitResponse) String() string {
 func (*CommitResponse) ProtoMessage() {}
 
 func (x *CommitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[319]
+	mi := &file_stentor_v1_api_proto_msgTypes[323]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21511,7 +21747,7 @@ func (x *CommitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitResponse.ProtoReflect.Descriptor instead.
 func (*CommitResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{319}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{323}
 }
 
 func (x *CommitResponse) GetSeq() uint64 {
@@ -21544,7 +21780,7 @@ type AnnotateRequest struct {
 
 func (x *AnnotateRequest) Reset() {
 	*x = AnnotateRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[320]
+	mi := &file_stentor_v1_api_proto_msgTypes[324]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21556,7 +21792,7 @@ func (x *AnnotateRequest) String() string {
 func (*AnnotateRequest) ProtoMessage() {}
 
 func (x *AnnotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[320]
+	mi := &file_stentor_v1_api_proto_msgTypes[324]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21569,7 +21805,7 @@ func (x *AnnotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnotateRequest.ProtoReflect.Descriptor instead.
 func (*AnnotateRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{320}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{324}
 }
 
 func (x *AnnotateRequest) GetConversation() string {
@@ -21627,7 +21863,7 @@ type GetGroupRequest struct {
 
 func (x *GetGroupRequest) Reset() {
 	*x = GetGroupRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[321]
+	mi := &file_stentor_v1_api_proto_msgTypes[325]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21639,7 +21875,7 @@ func (x *GetGroupRequest) String() string {
 func (*GetGroupRequest) ProtoMessage() {}
 
 func (x *GetGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[321]
+	mi := &file_stentor_v1_api_proto_msgTypes[325]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21652,7 +21888,7 @@ func (x *GetGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupRequest.ProtoReflect.Descriptor instead.
 func (*GetGroupRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{321}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{325}
 }
 
 func (x *GetGroupRequest) GetConversation() string {
@@ -21694,7 +21930,7 @@ type GetGroupResponse struct {
 
 func (x *GetGroupResponse) Reset() {
 	*x = GetGroupResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[322]
+	mi := &file_stentor_v1_api_proto_msgTypes[326]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21706,7 +21942,7 @@ func (x *GetGroupResponse) String() string {
 func (*GetGroupResponse) ProtoMessage() {}
 
 func (x *GetGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[322]
+	mi := &file_stentor_v1_api_proto_msgTypes[326]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21719,7 +21955,7 @@ func (x *GetGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupResponse.ProtoReflect.Descriptor instead.
 func (*GetGroupResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{322}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{326}
 }
 
 func (x *GetGroupResponse) GetEncryptedSeq() uint64 {
@@ -21797,7 +22033,7 @@ type WelcomeRequest struct {
 
 func (x *WelcomeRequest) Reset() {
 	*x = WelcomeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[323]
+	mi := &file_stentor_v1_api_proto_msgTypes[327]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21809,7 +22045,7 @@ func (x *WelcomeRequest) String() string {
 func (*WelcomeRequest) ProtoMessage() {}
 
 func (x *WelcomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[323]
+	mi := &file_stentor_v1_api_proto_msgTypes[327]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21822,7 +22058,7 @@ func (x *WelcomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WelcomeRequest.ProtoReflect.Descriptor instead.
 func (*WelcomeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{323}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{327}
 }
 
 func (x *WelcomeRequest) GetConversation() string {
@@ -21848,7 +22084,7 @@ type GetWelcomeResponse struct {
 
 func (x *GetWelcomeResponse) Reset() {
 	*x = GetWelcomeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[324]
+	mi := &file_stentor_v1_api_proto_msgTypes[328]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21860,7 +22096,7 @@ func (x *GetWelcomeResponse) String() string {
 func (*GetWelcomeResponse) ProtoMessage() {}
 
 func (x *GetWelcomeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[324]
+	mi := &file_stentor_v1_api_proto_msgTypes[328]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21873,7 +22109,7 @@ func (x *GetWelcomeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetWelcomeResponse.ProtoReflect.Descriptor instead.
 func (*GetWelcomeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{324}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{328}
 }
 
 func (x *GetWelcomeResponse) GetWelcome() []byte {
@@ -21891,7 +22127,7 @@ type ConfirmWelcomeResponse struct {
 
 func (x *ConfirmWelcomeResponse) Reset() {
 	*x = ConfirmWelcomeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[325]
+	mi := &file_stentor_v1_api_proto_msgTypes[329]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21903,7 +22139,7 @@ func (x *ConfirmWelcomeResponse) String() string {
 func (*ConfirmWelcomeResponse) ProtoMessage() {}
 
 func (x *ConfirmWelcomeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[325]
+	mi := &file_stentor_v1_api_proto_msgTypes[329]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21916,7 +22152,7 @@ func (x *ConfirmWelcomeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmWelcomeResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmWelcomeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{325}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{329}
 }
 
 type ListGroupKeysRequest struct {
@@ -21928,7 +22164,7 @@ type ListGroupKeysRequest struct {
 
 func (x *ListGroupKeysRequest) Reset() {
 	*x = ListGroupKeysRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[326]
+	mi := &file_stentor_v1_api_proto_msgTypes[330]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21940,7 +22176,7 @@ func (x *ListGroupKeysRequest) String() string {
 func (*ListGroupKeysRequest) ProtoMessage() {}
 
 func (x *ListGroupKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[326]
+	mi := &file_stentor_v1_api_proto_msgTypes[330]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21953,7 +22189,7 @@ func (x *ListGroupKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupKeysRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupKeysRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{326}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{330}
 }
 
 func (x *ListGroupKeysRequest) GetConversation() string {
@@ -21973,7 +22209,7 @@ type ListGroupKeysResponse struct {
 
 func (x *ListGroupKeysResponse) Reset() {
 	*x = ListGroupKeysResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[327]
+	mi := &file_stentor_v1_api_proto_msgTypes[331]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21985,7 +22221,7 @@ func (x *ListGroupKeysResponse) String() string {
 func (*ListGroupKeysResponse) ProtoMessage() {}
 
 func (x *ListGroupKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[327]
+	mi := &file_stentor_v1_api_proto_msgTypes[331]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21998,7 +22234,7 @@ func (x *ListGroupKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupKeysResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupKeysResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{327}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{331}
 }
 
 func (x *ListGroupKeysResponse) GetChanges() uint64 {
@@ -22026,7 +22262,7 @@ type UserKeys struct {
 
 func (x *UserKeys) Reset() {
 	*x = UserKeys{}
-	mi := &file_stentor_v1_api_proto_msgTypes[328]
+	mi := &file_stentor_v1_api_proto_msgTypes[332]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22038,7 +22274,7 @@ func (x *UserKeys) String() string {
 func (*UserKeys) ProtoMessage() {}
 
 func (x *UserKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[328]
+	mi := &file_stentor_v1_api_proto_msgTypes[332]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22051,7 +22287,7 @@ func (x *UserKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserKeys.ProtoReflect.Descriptor instead.
 func (*UserKeys) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{328}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{332}
 }
 
 func (x *UserKeys) GetUser() string {
@@ -22088,7 +22324,7 @@ type DeviceKey struct {
 
 func (x *DeviceKey) Reset() {
 	*x = DeviceKey{}
-	mi := &file_stentor_v1_api_proto_msgTypes[329]
+	mi := &file_stentor_v1_api_proto_msgTypes[333]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22100,7 +22336,7 @@ func (x *DeviceKey) String() string {
 func (*DeviceKey) ProtoMessage() {}
 
 func (x *DeviceKey) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[329]
+	mi := &file_stentor_v1_api_proto_msgTypes[333]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22113,7 +22349,7 @@ func (x *DeviceKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeviceKey.ProtoReflect.Descriptor instead.
 func (*DeviceKey) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{329}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{333}
 }
 
 func (x *DeviceKey) GetDevice() string {
@@ -22163,7 +22399,7 @@ type ClaimKeyPackagesRequest struct {
 
 func (x *ClaimKeyPackagesRequest) Reset() {
 	*x = ClaimKeyPackagesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[330]
+	mi := &file_stentor_v1_api_proto_msgTypes[334]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22175,7 +22411,7 @@ func (x *ClaimKeyPackagesRequest) String() string {
 func (*ClaimKeyPackagesRequest) ProtoMessage() {}
 
 func (x *ClaimKeyPackagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[330]
+	mi := &file_stentor_v1_api_proto_msgTypes[334]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22188,7 +22424,7 @@ func (x *ClaimKeyPackagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimKeyPackagesRequest.ProtoReflect.Descriptor instead.
 func (*ClaimKeyPackagesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{330}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{334}
 }
 
 func (x *ClaimKeyPackagesRequest) GetConversation() string {
@@ -22223,7 +22459,7 @@ type ClaimKeyPackagesResponse struct {
 
 func (x *ClaimKeyPackagesResponse) Reset() {
 	*x = ClaimKeyPackagesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[331]
+	mi := &file_stentor_v1_api_proto_msgTypes[335]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22235,7 +22471,7 @@ func (x *ClaimKeyPackagesResponse) String() string {
 func (*ClaimKeyPackagesResponse) ProtoMessage() {}
 
 func (x *ClaimKeyPackagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[331]
+	mi := &file_stentor_v1_api_proto_msgTypes[335]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22248,7 +22484,7 @@ func (x *ClaimKeyPackagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimKeyPackagesResponse.ProtoReflect.Descriptor instead.
 func (*ClaimKeyPackagesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{331}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{335}
 }
 
 func (x *ClaimKeyPackagesResponse) GetDevices() []*DeviceKeyPackage {
@@ -22269,7 +22505,7 @@ type DeviceKeyPackage struct {
 
 func (x *DeviceKeyPackage) Reset() {
 	*x = DeviceKeyPackage{}
-	mi := &file_stentor_v1_api_proto_msgTypes[332]
+	mi := &file_stentor_v1_api_proto_msgTypes[336]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22281,7 +22517,7 @@ func (x *DeviceKeyPackage) String() string {
 func (*DeviceKeyPackage) ProtoMessage() {}
 
 func (x *DeviceKeyPackage) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[332]
+	mi := &file_stentor_v1_api_proto_msgTypes[336]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22294,7 +22530,7 @@ func (x *DeviceKeyPackage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeviceKeyPackage.ProtoReflect.Descriptor instead.
 func (*DeviceKeyPackage) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{332}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{336}
 }
 
 func (x *DeviceKeyPackage) GetUser() string {
@@ -22327,7 +22563,7 @@ type GetKeysRequest struct {
 
 func (x *GetKeysRequest) Reset() {
 	*x = GetKeysRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[333]
+	mi := &file_stentor_v1_api_proto_msgTypes[337]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22339,7 +22575,7 @@ func (x *GetKeysRequest) String() string {
 func (*GetKeysRequest) ProtoMessage() {}
 
 func (x *GetKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[333]
+	mi := &file_stentor_v1_api_proto_msgTypes[337]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22352,7 +22588,7 @@ func (x *GetKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKeysRequest.ProtoReflect.Descriptor instead.
 func (*GetKeysRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{333}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{337}
 }
 
 func (x *GetKeysRequest) GetUser() string {
@@ -22375,7 +22611,7 @@ type GetKeysResponse struct {
 
 func (x *GetKeysResponse) Reset() {
 	*x = GetKeysResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[334]
+	mi := &file_stentor_v1_api_proto_msgTypes[338]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22387,7 +22623,7 @@ func (x *GetKeysResponse) String() string {
 func (*GetKeysResponse) ProtoMessage() {}
 
 func (x *GetKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[334]
+	mi := &file_stentor_v1_api_proto_msgTypes[338]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22400,7 +22636,7 @@ func (x *GetKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKeysResponse.ProtoReflect.Descriptor instead.
 func (*GetKeysResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{334}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{338}
 }
 
 func (x *GetKeysResponse) GetKeys() *UserKeys {
@@ -22448,7 +22684,7 @@ type PublishKeysRequest struct {
 
 func (x *PublishKeysRequest) Reset() {
 	*x = PublishKeysRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[335]
+	mi := &file_stentor_v1_api_proto_msgTypes[339]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22460,7 +22696,7 @@ func (x *PublishKeysRequest) String() string {
 func (*PublishKeysRequest) ProtoMessage() {}
 
 func (x *PublishKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[335]
+	mi := &file_stentor_v1_api_proto_msgTypes[339]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22473,7 +22709,7 @@ func (x *PublishKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishKeysRequest.ProtoReflect.Descriptor instead.
 func (*PublishKeysRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{335}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{339}
 }
 
 func (x *PublishKeysRequest) GetExpectUserKey() []byte {
@@ -22526,7 +22762,7 @@ type PublishKeysResponse struct {
 
 func (x *PublishKeysResponse) Reset() {
 	*x = PublishKeysResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[336]
+	mi := &file_stentor_v1_api_proto_msgTypes[340]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22538,7 +22774,7 @@ func (x *PublishKeysResponse) String() string {
 func (*PublishKeysResponse) ProtoMessage() {}
 
 func (x *PublishKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[336]
+	mi := &file_stentor_v1_api_proto_msgTypes[340]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22551,7 +22787,7 @@ func (x *PublishKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishKeysResponse.ProtoReflect.Descriptor instead.
 func (*PublishKeysResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{336}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{340}
 }
 
 // Refused with WRONG_USER_KEY, UNKNOWN_DEVICE (no such device awaits approval), or BODY_TOO_LARGE above 1 KiB. Secrets for the
@@ -22567,7 +22803,7 @@ type ShareSecretsRequest struct {
 
 func (x *ShareSecretsRequest) Reset() {
 	*x = ShareSecretsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[337]
+	mi := &file_stentor_v1_api_proto_msgTypes[341]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22579,7 +22815,7 @@ func (x *ShareSecretsRequest) String() string {
 func (*ShareSecretsRequest) ProtoMessage() {}
 
 func (x *ShareSecretsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[337]
+	mi := &file_stentor_v1_api_proto_msgTypes[341]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22592,7 +22828,7 @@ func (x *ShareSecretsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareSecretsRequest.ProtoReflect.Descriptor instead.
 func (*ShareSecretsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{337}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{341}
 }
 
 func (x *ShareSecretsRequest) GetExpectUserKey() []byte {
@@ -22624,7 +22860,7 @@ type ShareSecretsResponse struct {
 
 func (x *ShareSecretsResponse) Reset() {
 	*x = ShareSecretsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[338]
+	mi := &file_stentor_v1_api_proto_msgTypes[342]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22636,7 +22872,7 @@ func (x *ShareSecretsResponse) String() string {
 func (*ShareSecretsResponse) ProtoMessage() {}
 
 func (x *ShareSecretsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[338]
+	mi := &file_stentor_v1_api_proto_msgTypes[342]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22649,7 +22885,7 @@ func (x *ShareSecretsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareSecretsResponse.ProtoReflect.Descriptor instead.
 func (*ShareSecretsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{338}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{342}
 }
 
 // Refused with WRONG_USER_KEY, BODY_TOO_LARGE above 256 KiB, or ARCHIVE_FULL above 64 MiB or 20,000 parts.
@@ -22664,7 +22900,7 @@ type PutArchivePartRequest struct {
 
 func (x *PutArchivePartRequest) Reset() {
 	*x = PutArchivePartRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[339]
+	mi := &file_stentor_v1_api_proto_msgTypes[343]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22676,7 +22912,7 @@ func (x *PutArchivePartRequest) String() string {
 func (*PutArchivePartRequest) ProtoMessage() {}
 
 func (x *PutArchivePartRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[339]
+	mi := &file_stentor_v1_api_proto_msgTypes[343]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22689,7 +22925,7 @@ func (x *PutArchivePartRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutArchivePartRequest.ProtoReflect.Descriptor instead.
 func (*PutArchivePartRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{339}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{343}
 }
 
 func (x *PutArchivePartRequest) GetExpectUserKey() []byte {
@@ -22721,7 +22957,7 @@ type PutArchivePartResponse struct {
 
 func (x *PutArchivePartResponse) Reset() {
 	*x = PutArchivePartResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[340]
+	mi := &file_stentor_v1_api_proto_msgTypes[344]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22733,7 +22969,7 @@ func (x *PutArchivePartResponse) String() string {
 func (*PutArchivePartResponse) ProtoMessage() {}
 
 func (x *PutArchivePartResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[340]
+	mi := &file_stentor_v1_api_proto_msgTypes[344]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22746,7 +22982,7 @@ func (x *PutArchivePartResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutArchivePartResponse.ProtoReflect.Descriptor instead.
 func (*PutArchivePartResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{340}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{344}
 }
 
 type ListArchivePartsRequest struct {
@@ -22758,7 +22994,7 @@ type ListArchivePartsRequest struct {
 
 func (x *ListArchivePartsRequest) Reset() {
 	*x = ListArchivePartsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[341]
+	mi := &file_stentor_v1_api_proto_msgTypes[345]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22770,7 +23006,7 @@ func (x *ListArchivePartsRequest) String() string {
 func (*ListArchivePartsRequest) ProtoMessage() {}
 
 func (x *ListArchivePartsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[341]
+	mi := &file_stentor_v1_api_proto_msgTypes[345]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22783,7 +23019,7 @@ func (x *ListArchivePartsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListArchivePartsRequest.ProtoReflect.Descriptor instead.
 func (*ListArchivePartsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{341}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{345}
 }
 
 func (x *ListArchivePartsRequest) GetAfter() []byte {
@@ -22803,7 +23039,7 @@ type ListArchivePartsResponse struct {
 
 func (x *ListArchivePartsResponse) Reset() {
 	*x = ListArchivePartsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[342]
+	mi := &file_stentor_v1_api_proto_msgTypes[346]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22815,7 +23051,7 @@ func (x *ListArchivePartsResponse) String() string {
 func (*ListArchivePartsResponse) ProtoMessage() {}
 
 func (x *ListArchivePartsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[342]
+	mi := &file_stentor_v1_api_proto_msgTypes[346]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22828,7 +23064,7 @@ func (x *ListArchivePartsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListArchivePartsResponse.ProtoReflect.Descriptor instead.
 func (*ListArchivePartsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{342}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{346}
 }
 
 func (x *ListArchivePartsResponse) GetParts() []*ArchivePart {
@@ -22855,7 +23091,7 @@ type ArchivePart struct {
 
 func (x *ArchivePart) Reset() {
 	*x = ArchivePart{}
-	mi := &file_stentor_v1_api_proto_msgTypes[343]
+	mi := &file_stentor_v1_api_proto_msgTypes[347]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22867,7 +23103,7 @@ func (x *ArchivePart) String() string {
 func (*ArchivePart) ProtoMessage() {}
 
 func (x *ArchivePart) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[343]
+	mi := &file_stentor_v1_api_proto_msgTypes[347]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22880,7 +23116,7 @@ func (x *ArchivePart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchivePart.ProtoReflect.Descriptor instead.
 func (*ArchivePart) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{343}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{347}
 }
 
 func (x *ArchivePart) GetId() []byte {
@@ -22906,7 +23142,7 @@ type GetArchivePartRequest struct {
 
 func (x *GetArchivePartRequest) Reset() {
 	*x = GetArchivePartRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[344]
+	mi := &file_stentor_v1_api_proto_msgTypes[348]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22918,7 +23154,7 @@ func (x *GetArchivePartRequest) String() string {
 func (*GetArchivePartRequest) ProtoMessage() {}
 
 func (x *GetArchivePartRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[344]
+	mi := &file_stentor_v1_api_proto_msgTypes[348]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22931,7 +23167,7 @@ func (x *GetArchivePartRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetArchivePartRequest.ProtoReflect.Descriptor instead.
 func (*GetArchivePartRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{344}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{348}
 }
 
 func (x *GetArchivePartRequest) GetId() []byte {
@@ -22950,7 +23186,7 @@ type GetArchivePartResponse struct {
 
 func (x *GetArchivePartResponse) Reset() {
 	*x = GetArchivePartResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[345]
+	mi := &file_stentor_v1_api_proto_msgTypes[349]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22962,7 +23198,7 @@ func (x *GetArchivePartResponse) String() string {
 func (*GetArchivePartResponse) ProtoMessage() {}
 
 func (x *GetArchivePartResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[345]
+	mi := &file_stentor_v1_api_proto_msgTypes[349]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22975,7 +23211,7 @@ func (x *GetArchivePartResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetArchivePartResponse.ProtoReflect.Descriptor instead.
 func (*GetArchivePartResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{345}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{349}
 }
 
 func (x *GetArchivePartResponse) GetData() []byte {
@@ -22995,7 +23231,7 @@ type ListExpiredCommitsRequest struct {
 
 func (x *ListExpiredCommitsRequest) Reset() {
 	*x = ListExpiredCommitsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[346]
+	mi := &file_stentor_v1_api_proto_msgTypes[350]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23007,7 +23243,7 @@ func (x *ListExpiredCommitsRequest) String() string {
 func (*ListExpiredCommitsRequest) ProtoMessage() {}
 
 func (x *ListExpiredCommitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[346]
+	mi := &file_stentor_v1_api_proto_msgTypes[350]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23020,7 +23256,7 @@ func (x *ListExpiredCommitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListExpiredCommitsRequest.ProtoReflect.Descriptor instead.
 func (*ListExpiredCommitsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{346}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{350}
 }
 
 func (x *ListExpiredCommitsRequest) GetConversation() string {
@@ -23047,7 +23283,7 @@ type ListExpiredCommitsResponse struct {
 
 func (x *ListExpiredCommitsResponse) Reset() {
 	*x = ListExpiredCommitsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[347]
+	mi := &file_stentor_v1_api_proto_msgTypes[351]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23059,7 +23295,7 @@ func (x *ListExpiredCommitsResponse) String() string {
 func (*ListExpiredCommitsResponse) ProtoMessage() {}
 
 func (x *ListExpiredCommitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[347]
+	mi := &file_stentor_v1_api_proto_msgTypes[351]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23072,7 +23308,7 @@ func (x *ListExpiredCommitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListExpiredCommitsResponse.ProtoReflect.Descriptor instead.
 func (*ListExpiredCommitsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{347}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{351}
 }
 
 func (x *ListExpiredCommitsResponse) GetCommits() []*ExpiredCommit {
@@ -23093,7 +23329,7 @@ type ExpiredCommit struct {
 
 func (x *ExpiredCommit) Reset() {
 	*x = ExpiredCommit{}
-	mi := &file_stentor_v1_api_proto_msgTypes[348]
+	mi := &file_stentor_v1_api_proto_msgTypes[352]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23105,7 +23341,7 @@ func (x *ExpiredCommit) String() string {
 func (*ExpiredCommit) ProtoMessage() {}
 
 func (x *ExpiredCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[348]
+	mi := &file_stentor_v1_api_proto_msgTypes[352]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23118,7 +23354,7 @@ func (x *ExpiredCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiredCommit.ProtoReflect.Descriptor instead.
 func (*ExpiredCommit) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{348}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{352}
 }
 
 func (x *ExpiredCommit) GetEpoch() uint64 {
@@ -23151,7 +23387,7 @@ type GetDeletionRequest struct {
 
 func (x *GetDeletionRequest) Reset() {
 	*x = GetDeletionRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[349]
+	mi := &file_stentor_v1_api_proto_msgTypes[353]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23163,7 +23399,7 @@ func (x *GetDeletionRequest) String() string {
 func (*GetDeletionRequest) ProtoMessage() {}
 
 func (x *GetDeletionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[349]
+	mi := &file_stentor_v1_api_proto_msgTypes[353]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23176,7 +23412,7 @@ func (x *GetDeletionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDeletionRequest.ProtoReflect.Descriptor instead.
 func (*GetDeletionRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{349}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{353}
 }
 
 func (x *GetDeletionRequest) GetConversation() string {
@@ -23195,7 +23431,7 @@ type GetDeletionResponse struct {
 
 func (x *GetDeletionResponse) Reset() {
 	*x = GetDeletionResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[350]
+	mi := &file_stentor_v1_api_proto_msgTypes[354]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23207,7 +23443,7 @@ func (x *GetDeletionResponse) String() string {
 func (*GetDeletionResponse) ProtoMessage() {}
 
 func (x *GetDeletionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[350]
+	mi := &file_stentor_v1_api_proto_msgTypes[354]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23220,7 +23456,7 @@ func (x *GetDeletionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDeletionResponse.ProtoReflect.Descriptor instead.
 func (*GetDeletionResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{350}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{354}
 }
 
 func (x *GetDeletionResponse) GetDeleted() bool {
@@ -23245,7 +23481,7 @@ type ReportMissingRequest struct {
 
 func (x *ReportMissingRequest) Reset() {
 	*x = ReportMissingRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[351]
+	mi := &file_stentor_v1_api_proto_msgTypes[355]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23257,7 +23493,7 @@ func (x *ReportMissingRequest) String() string {
 func (*ReportMissingRequest) ProtoMessage() {}
 
 func (x *ReportMissingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[351]
+	mi := &file_stentor_v1_api_proto_msgTypes[355]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23270,7 +23506,7 @@ func (x *ReportMissingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMissingRequest.ProtoReflect.Descriptor instead.
 func (*ReportMissingRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{351}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{355}
 }
 
 func (x *ReportMissingRequest) GetConversation() string {
@@ -23309,7 +23545,7 @@ type ReportMissingResponse struct {
 
 func (x *ReportMissingResponse) Reset() {
 	*x = ReportMissingResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[352]
+	mi := &file_stentor_v1_api_proto_msgTypes[356]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23321,7 +23557,7 @@ func (x *ReportMissingResponse) String() string {
 func (*ReportMissingResponse) ProtoMessage() {}
 
 func (x *ReportMissingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[352]
+	mi := &file_stentor_v1_api_proto_msgTypes[356]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23334,7 +23570,7 @@ func (x *ReportMissingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMissingResponse.ProtoReflect.Descriptor instead.
 func (*ReportMissingResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{352}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{356}
 }
 
 // Needs a device (UNKNOWN_DEVICE). Refused with NOT_ENCRYPTED, or MALFORMED above 1,000 senders or 2,000 ranges. A user has
@@ -23353,7 +23589,7 @@ type AskResendRequest struct {
 
 func (x *AskResendRequest) Reset() {
 	*x = AskResendRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[353]
+	mi := &file_stentor_v1_api_proto_msgTypes[357]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23365,7 +23601,7 @@ func (x *AskResendRequest) String() string {
 func (*AskResendRequest) ProtoMessage() {}
 
 func (x *AskResendRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[353]
+	mi := &file_stentor_v1_api_proto_msgTypes[357]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23378,7 +23614,7 @@ func (x *AskResendRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskResendRequest.ProtoReflect.Descriptor instead.
 func (*AskResendRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{353}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{357}
 }
 
 func (x *AskResendRequest) GetConversation() string {
@@ -23433,7 +23669,7 @@ type WantedEvents struct {
 
 func (x *WantedEvents) Reset() {
 	*x = WantedEvents{}
-	mi := &file_stentor_v1_api_proto_msgTypes[354]
+	mi := &file_stentor_v1_api_proto_msgTypes[358]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23445,7 +23681,7 @@ func (x *WantedEvents) String() string {
 func (*WantedEvents) ProtoMessage() {}
 
 func (x *WantedEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[354]
+	mi := &file_stentor_v1_api_proto_msgTypes[358]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23458,7 +23694,7 @@ func (x *WantedEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WantedEvents.ProtoReflect.Descriptor instead.
 func (*WantedEvents) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{354}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{358}
 }
 
 func (x *WantedEvents) GetSender() string {
@@ -23483,7 +23719,7 @@ type AskResendResponse struct {
 
 func (x *AskResendResponse) Reset() {
 	*x = AskResendResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[355]
+	mi := &file_stentor_v1_api_proto_msgTypes[359]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23495,7 +23731,7 @@ func (x *AskResendResponse) String() string {
 func (*AskResendResponse) ProtoMessage() {}
 
 func (x *AskResendResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[355]
+	mi := &file_stentor_v1_api_proto_msgTypes[359]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23508,7 +23744,7 @@ func (x *AskResendResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskResendResponse.ProtoReflect.Descriptor instead.
 func (*AskResendResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{355}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{359}
 }
 
 // A device that follows its user's conversations gets ViewChanged with each notice.
@@ -23522,7 +23758,7 @@ type ListResendNoticesRequest struct {
 
 func (x *ListResendNoticesRequest) Reset() {
 	*x = ListResendNoticesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[356]
+	mi := &file_stentor_v1_api_proto_msgTypes[360]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23534,7 +23770,7 @@ func (x *ListResendNoticesRequest) String() string {
 func (*ListResendNoticesRequest) ProtoMessage() {}
 
 func (x *ListResendNoticesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[356]
+	mi := &file_stentor_v1_api_proto_msgTypes[360]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23547,7 +23783,7 @@ func (x *ListResendNoticesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResendNoticesRequest.ProtoReflect.Descriptor instead.
 func (*ListResendNoticesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{356}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{360}
 }
 
 func (x *ListResendNoticesRequest) GetAfterSeq() uint64 {
@@ -23575,7 +23811,7 @@ type ListResendNoticesResponse struct {
 
 func (x *ListResendNoticesResponse) Reset() {
 	*x = ListResendNoticesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[357]
+	mi := &file_stentor_v1_api_proto_msgTypes[361]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23587,7 +23823,7 @@ func (x *ListResendNoticesResponse) String() string {
 func (*ListResendNoticesResponse) ProtoMessage() {}
 
 func (x *ListResendNoticesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[357]
+	mi := &file_stentor_v1_api_proto_msgTypes[361]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23600,7 +23836,7 @@ func (x *ListResendNoticesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResendNoticesResponse.ProtoReflect.Descriptor instead.
 func (*ListResendNoticesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{357}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{361}
 }
 
 func (x *ListResendNoticesResponse) GetConversations() []string {
@@ -23634,7 +23870,7 @@ type ListResendRequestsRequest struct {
 
 func (x *ListResendRequestsRequest) Reset() {
 	*x = ListResendRequestsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[358]
+	mi := &file_stentor_v1_api_proto_msgTypes[362]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23646,7 +23882,7 @@ func (x *ListResendRequestsRequest) String() string {
 func (*ListResendRequestsRequest) ProtoMessage() {}
 
 func (x *ListResendRequestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[358]
+	mi := &file_stentor_v1_api_proto_msgTypes[362]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23659,7 +23895,7 @@ func (x *ListResendRequestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResendRequestsRequest.ProtoReflect.Descriptor instead.
 func (*ListResendRequestsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{358}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{362}
 }
 
 func (x *ListResendRequestsRequest) GetConversation() string {
@@ -23686,7 +23922,7 @@ type ListResendRequestsResponse struct {
 
 func (x *ListResendRequestsResponse) Reset() {
 	*x = ListResendRequestsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[359]
+	mi := &file_stentor_v1_api_proto_msgTypes[363]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23698,7 +23934,7 @@ func (x *ListResendRequestsResponse) String() string {
 func (*ListResendRequestsResponse) ProtoMessage() {}
 
 func (x *ListResendRequestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[359]
+	mi := &file_stentor_v1_api_proto_msgTypes[363]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23711,7 +23947,7 @@ func (x *ListResendRequestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResendRequestsResponse.ProtoReflect.Descriptor instead.
 func (*ListResendRequestsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{359}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{363}
 }
 
 func (x *ListResendRequestsResponse) GetRequests() []*ResendRequest {
@@ -23741,7 +23977,7 @@ type ResendRequest struct {
 
 func (x *ResendRequest) Reset() {
 	*x = ResendRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[360]
+	mi := &file_stentor_v1_api_proto_msgTypes[364]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23753,7 +23989,7 @@ func (x *ResendRequest) String() string {
 func (*ResendRequest) ProtoMessage() {}
 
 func (x *ResendRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[360]
+	mi := &file_stentor_v1_api_proto_msgTypes[364]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23766,7 +24002,7 @@ func (x *ResendRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResendRequest.ProtoReflect.Descriptor instead.
 func (*ResendRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{360}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{364}
 }
 
 func (x *ResendRequest) GetUser() string {
@@ -23819,7 +24055,7 @@ type PutCopiesRequest struct {
 
 func (x *PutCopiesRequest) Reset() {
 	*x = PutCopiesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[361]
+	mi := &file_stentor_v1_api_proto_msgTypes[365]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23831,7 +24067,7 @@ func (x *PutCopiesRequest) String() string {
 func (*PutCopiesRequest) ProtoMessage() {}
 
 func (x *PutCopiesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[361]
+	mi := &file_stentor_v1_api_proto_msgTypes[365]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23844,7 +24080,7 @@ func (x *PutCopiesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutCopiesRequest.ProtoReflect.Descriptor instead.
 func (*PutCopiesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{361}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{365}
 }
 
 func (x *PutCopiesRequest) GetConversation() string {
@@ -23892,7 +24128,7 @@ type EventCopy struct {
 
 func (x *EventCopy) Reset() {
 	*x = EventCopy{}
-	mi := &file_stentor_v1_api_proto_msgTypes[362]
+	mi := &file_stentor_v1_api_proto_msgTypes[366]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23904,7 +24140,7 @@ func (x *EventCopy) String() string {
 func (*EventCopy) ProtoMessage() {}
 
 func (x *EventCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[362]
+	mi := &file_stentor_v1_api_proto_msgTypes[366]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23917,7 +24153,7 @@ func (x *EventCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventCopy.ProtoReflect.Descriptor instead.
 func (*EventCopy) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{362}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{366}
 }
 
 func (x *EventCopy) GetSeq() uint64 {
@@ -23942,7 +24178,7 @@ type PutCopiesResponse struct {
 
 func (x *PutCopiesResponse) Reset() {
 	*x = PutCopiesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[363]
+	mi := &file_stentor_v1_api_proto_msgTypes[367]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23954,7 +24190,7 @@ func (x *PutCopiesResponse) String() string {
 func (*PutCopiesResponse) ProtoMessage() {}
 
 func (x *PutCopiesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[363]
+	mi := &file_stentor_v1_api_proto_msgTypes[367]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23967,7 +24203,7 @@ func (x *PutCopiesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutCopiesResponse.ProtoReflect.Descriptor instead.
 func (*PutCopiesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{363}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{367}
 }
 
 type GetCopiesRequest struct {
@@ -23979,7 +24215,7 @@ type GetCopiesRequest struct {
 
 func (x *GetCopiesRequest) Reset() {
 	*x = GetCopiesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[364]
+	mi := &file_stentor_v1_api_proto_msgTypes[368]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23991,7 +24227,7 @@ func (x *GetCopiesRequest) String() string {
 func (*GetCopiesRequest) ProtoMessage() {}
 
 func (x *GetCopiesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[364]
+	mi := &file_stentor_v1_api_proto_msgTypes[368]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24004,7 +24240,7 @@ func (x *GetCopiesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCopiesRequest.ProtoReflect.Descriptor instead.
 func (*GetCopiesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{364}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{368}
 }
 
 func (x *GetCopiesRequest) GetConversation() string {
@@ -24026,7 +24262,7 @@ type GetCopiesResponse struct {
 
 func (x *GetCopiesResponse) Reset() {
 	*x = GetCopiesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[365]
+	mi := &file_stentor_v1_api_proto_msgTypes[369]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24038,7 +24274,7 @@ func (x *GetCopiesResponse) String() string {
 func (*GetCopiesResponse) ProtoMessage() {}
 
 func (x *GetCopiesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[365]
+	mi := &file_stentor_v1_api_proto_msgTypes[369]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24051,7 +24287,7 @@ func (x *GetCopiesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCopiesResponse.ProtoReflect.Descriptor instead.
 func (*GetCopiesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{365}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{369}
 }
 
 func (x *GetCopiesResponse) GetBatches() []*CopyBatch {
@@ -24092,7 +24328,7 @@ type CopyBatch struct {
 
 func (x *CopyBatch) Reset() {
 	*x = CopyBatch{}
-	mi := &file_stentor_v1_api_proto_msgTypes[366]
+	mi := &file_stentor_v1_api_proto_msgTypes[370]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24104,7 +24340,7 @@ func (x *CopyBatch) String() string {
 func (*CopyBatch) ProtoMessage() {}
 
 func (x *CopyBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[366]
+	mi := &file_stentor_v1_api_proto_msgTypes[370]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24117,7 +24353,7 @@ func (x *CopyBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyBatch.ProtoReflect.Descriptor instead.
 func (*CopyBatch) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{366}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{370}
 }
 
 func (x *CopyBatch) GetId() uint64 {
@@ -24149,7 +24385,7 @@ type Bot struct {
 
 func (x *Bot) Reset() {
 	*x = Bot{}
-	mi := &file_stentor_v1_api_proto_msgTypes[367]
+	mi := &file_stentor_v1_api_proto_msgTypes[371]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24161,7 +24397,7 @@ func (x *Bot) String() string {
 func (*Bot) ProtoMessage() {}
 
 func (x *Bot) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[367]
+	mi := &file_stentor_v1_api_proto_msgTypes[371]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24174,7 +24410,7 @@ func (x *Bot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bot.ProtoReflect.Descriptor instead.
 func (*Bot) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{367}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{371}
 }
 
 func (x *Bot) GetUser() string {
@@ -24240,7 +24476,7 @@ type CreateBotRequest struct {
 
 func (x *CreateBotRequest) Reset() {
 	*x = CreateBotRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[368]
+	mi := &file_stentor_v1_api_proto_msgTypes[372]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24252,7 +24488,7 @@ func (x *CreateBotRequest) String() string {
 func (*CreateBotRequest) ProtoMessage() {}
 
 func (x *CreateBotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[368]
+	mi := &file_stentor_v1_api_proto_msgTypes[372]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24265,7 +24501,7 @@ func (x *CreateBotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBotRequest.ProtoReflect.Descriptor instead.
 func (*CreateBotRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{368}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{372}
 }
 
 func (x *CreateBotRequest) GetUser() string {
@@ -24313,7 +24549,7 @@ type BotWithToken struct {
 
 func (x *BotWithToken) Reset() {
 	*x = BotWithToken{}
-	mi := &file_stentor_v1_api_proto_msgTypes[369]
+	mi := &file_stentor_v1_api_proto_msgTypes[373]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24325,7 +24561,7 @@ func (x *BotWithToken) String() string {
 func (*BotWithToken) ProtoMessage() {}
 
 func (x *BotWithToken) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[369]
+	mi := &file_stentor_v1_api_proto_msgTypes[373]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24338,7 +24574,7 @@ func (x *BotWithToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotWithToken.ProtoReflect.Descriptor instead.
 func (*BotWithToken) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{369}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{373}
 }
 
 func (x *BotWithToken) GetBot() *Bot {
@@ -24364,7 +24600,7 @@ type ListBotsRequest struct {
 
 func (x *ListBotsRequest) Reset() {
 	*x = ListBotsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[370]
+	mi := &file_stentor_v1_api_proto_msgTypes[374]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24376,7 +24612,7 @@ func (x *ListBotsRequest) String() string {
 func (*ListBotsRequest) ProtoMessage() {}
 
 func (x *ListBotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[370]
+	mi := &file_stentor_v1_api_proto_msgTypes[374]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24389,7 +24625,7 @@ func (x *ListBotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBotsRequest.ProtoReflect.Descriptor instead.
 func (*ListBotsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{370}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{374}
 }
 
 func (x *ListBotsRequest) GetWithInboxes() bool {
@@ -24409,7 +24645,7 @@ type ListBotsResponse struct {
 
 func (x *ListBotsResponse) Reset() {
 	*x = ListBotsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[371]
+	mi := &file_stentor_v1_api_proto_msgTypes[375]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24421,7 +24657,7 @@ func (x *ListBotsResponse) String() string {
 func (*ListBotsResponse) ProtoMessage() {}
 
 func (x *ListBotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[371]
+	mi := &file_stentor_v1_api_proto_msgTypes[375]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24434,7 +24670,7 @@ func (x *ListBotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBotsResponse.ProtoReflect.Descriptor instead.
 func (*ListBotsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{371}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{375}
 }
 
 func (x *ListBotsResponse) GetBots() []*Bot {
@@ -24465,7 +24701,7 @@ type UpdateBotRequest struct {
 
 func (x *UpdateBotRequest) Reset() {
 	*x = UpdateBotRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[372]
+	mi := &file_stentor_v1_api_proto_msgTypes[376]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24477,7 +24713,7 @@ func (x *UpdateBotRequest) String() string {
 func (*UpdateBotRequest) ProtoMessage() {}
 
 func (x *UpdateBotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[372]
+	mi := &file_stentor_v1_api_proto_msgTypes[376]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24490,7 +24726,7 @@ func (x *UpdateBotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateBotRequest.ProtoReflect.Descriptor instead.
 func (*UpdateBotRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{372}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{376}
 }
 
 func (x *UpdateBotRequest) GetUser() string {
@@ -24538,7 +24774,7 @@ type ReplaceBotTokenRequest struct {
 
 func (x *ReplaceBotTokenRequest) Reset() {
 	*x = ReplaceBotTokenRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[373]
+	mi := &file_stentor_v1_api_proto_msgTypes[377]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24550,7 +24786,7 @@ func (x *ReplaceBotTokenRequest) String() string {
 func (*ReplaceBotTokenRequest) ProtoMessage() {}
 
 func (x *ReplaceBotTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[373]
+	mi := &file_stentor_v1_api_proto_msgTypes[377]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24563,7 +24799,7 @@ func (x *ReplaceBotTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceBotTokenRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceBotTokenRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{373}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{377}
 }
 
 func (x *ReplaceBotTokenRequest) GetUser() string {
@@ -24589,7 +24825,7 @@ type RemoveBotRequest struct {
 
 func (x *RemoveBotRequest) Reset() {
 	*x = RemoveBotRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[374]
+	mi := &file_stentor_v1_api_proto_msgTypes[378]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24601,7 +24837,7 @@ func (x *RemoveBotRequest) String() string {
 func (*RemoveBotRequest) ProtoMessage() {}
 
 func (x *RemoveBotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[374]
+	mi := &file_stentor_v1_api_proto_msgTypes[378]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24614,7 +24850,7 @@ func (x *RemoveBotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveBotRequest.ProtoReflect.Descriptor instead.
 func (*RemoveBotRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{374}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{378}
 }
 
 func (x *RemoveBotRequest) GetUser() string {
@@ -24632,7 +24868,7 @@ type RemoveBotResponse struct {
 
 func (x *RemoveBotResponse) Reset() {
 	*x = RemoveBotResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[375]
+	mi := &file_stentor_v1_api_proto_msgTypes[379]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24644,7 +24880,7 @@ func (x *RemoveBotResponse) String() string {
 func (*RemoveBotResponse) ProtoMessage() {}
 
 func (x *RemoveBotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[375]
+	mi := &file_stentor_v1_api_proto_msgTypes[379]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24657,7 +24893,7 @@ func (x *RemoveBotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveBotResponse.ProtoReflect.Descriptor instead.
 func (*RemoveBotResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{375}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{379}
 }
 
 // Refused with UNKNOWN_BOT, or with NOT_A_PARTICIPANT unless the bot is in the conversation.
@@ -24671,7 +24907,7 @@ type GetBotAddressRequest struct {
 
 func (x *GetBotAddressRequest) Reset() {
 	*x = GetBotAddressRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[376]
+	mi := &file_stentor_v1_api_proto_msgTypes[380]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24683,7 +24919,7 @@ func (x *GetBotAddressRequest) String() string {
 func (*GetBotAddressRequest) ProtoMessage() {}
 
 func (x *GetBotAddressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[376]
+	mi := &file_stentor_v1_api_proto_msgTypes[380]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24696,7 +24932,7 @@ func (x *GetBotAddressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBotAddressRequest.ProtoReflect.Descriptor instead.
 func (*GetBotAddressRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{376}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{380}
 }
 
 func (x *GetBotAddressRequest) GetUser() string {
@@ -24723,7 +24959,7 @@ type BotAddress struct {
 
 func (x *BotAddress) Reset() {
 	*x = BotAddress{}
-	mi := &file_stentor_v1_api_proto_msgTypes[377]
+	mi := &file_stentor_v1_api_proto_msgTypes[381]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24735,7 +24971,7 @@ func (x *BotAddress) String() string {
 func (*BotAddress) ProtoMessage() {}
 
 func (x *BotAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[377]
+	mi := &file_stentor_v1_api_proto_msgTypes[381]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24748,7 +24984,7 @@ func (x *BotAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotAddress.ProtoReflect.Descriptor instead.
 func (*BotAddress) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{377}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{381}
 }
 
 func (x *BotAddress) GetSlackPath() string {
@@ -24777,7 +25013,7 @@ type BotInbox struct {
 
 func (x *BotInbox) Reset() {
 	*x = BotInbox{}
-	mi := &file_stentor_v1_api_proto_msgTypes[378]
+	mi := &file_stentor_v1_api_proto_msgTypes[382]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24789,7 +25025,7 @@ func (x *BotInbox) String() string {
 func (*BotInbox) ProtoMessage() {}
 
 func (x *BotInbox) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[378]
+	mi := &file_stentor_v1_api_proto_msgTypes[382]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24802,7 +25038,7 @@ func (x *BotInbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotInbox.ProtoReflect.Descriptor instead.
 func (*BotInbox) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{378}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{382}
 }
 
 func (x *BotInbox) GetPending() uint64 {
@@ -24844,7 +25080,7 @@ type BotCommand struct {
 
 func (x *BotCommand) Reset() {
 	*x = BotCommand{}
-	mi := &file_stentor_v1_api_proto_msgTypes[379]
+	mi := &file_stentor_v1_api_proto_msgTypes[383]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24856,7 +25092,7 @@ func (x *BotCommand) String() string {
 func (*BotCommand) ProtoMessage() {}
 
 func (x *BotCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[379]
+	mi := &file_stentor_v1_api_proto_msgTypes[383]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24869,7 +25105,7 @@ func (x *BotCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotCommand.ProtoReflect.Descriptor instead.
 func (*BotCommand) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{379}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{383}
 }
 
 func (x *BotCommand) GetName() string {
@@ -24902,7 +25138,7 @@ type ListConversationBotsRequest struct {
 
 func (x *ListConversationBotsRequest) Reset() {
 	*x = ListConversationBotsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[380]
+	mi := &file_stentor_v1_api_proto_msgTypes[384]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24914,7 +25150,7 @@ func (x *ListConversationBotsRequest) String() string {
 func (*ListConversationBotsRequest) ProtoMessage() {}
 
 func (x *ListConversationBotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[380]
+	mi := &file_stentor_v1_api_proto_msgTypes[384]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24927,7 +25163,7 @@ func (x *ListConversationBotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConversationBotsRequest.ProtoReflect.Descriptor instead.
 func (*ListConversationBotsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{380}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{384}
 }
 
 func (x *ListConversationBotsRequest) GetConversation() string {
@@ -24946,7 +25182,7 @@ type ListConversationBotsResponse struct {
 
 func (x *ListConversationBotsResponse) Reset() {
 	*x = ListConversationBotsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[381]
+	mi := &file_stentor_v1_api_proto_msgTypes[385]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24958,7 +25194,7 @@ func (x *ListConversationBotsResponse) String() string {
 func (*ListConversationBotsResponse) ProtoMessage() {}
 
 func (x *ListConversationBotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[381]
+	mi := &file_stentor_v1_api_proto_msgTypes[385]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24971,7 +25207,7 @@ func (x *ListConversationBotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConversationBotsResponse.ProtoReflect.Descriptor instead.
 func (*ListConversationBotsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{381}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{385}
 }
 
 func (x *ListConversationBotsResponse) GetBots() []*ConversationBot {
@@ -24992,7 +25228,7 @@ type ConversationBot struct {
 
 func (x *ConversationBot) Reset() {
 	*x = ConversationBot{}
-	mi := &file_stentor_v1_api_proto_msgTypes[382]
+	mi := &file_stentor_v1_api_proto_msgTypes[386]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25004,7 +25240,7 @@ func (x *ConversationBot) String() string {
 func (*ConversationBot) ProtoMessage() {}
 
 func (x *ConversationBot) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[382]
+	mi := &file_stentor_v1_api_proto_msgTypes[386]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25017,7 +25253,7 @@ func (x *ConversationBot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConversationBot.ProtoReflect.Descriptor instead.
 func (*ConversationBot) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{382}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{386}
 }
 
 func (x *ConversationBot) GetUser() string {
@@ -25055,7 +25291,7 @@ type PressButtonRequest struct {
 
 func (x *PressButtonRequest) Reset() {
 	*x = PressButtonRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[383]
+	mi := &file_stentor_v1_api_proto_msgTypes[387]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25067,7 +25303,7 @@ func (x *PressButtonRequest) String() string {
 func (*PressButtonRequest) ProtoMessage() {}
 
 func (x *PressButtonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[383]
+	mi := &file_stentor_v1_api_proto_msgTypes[387]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25080,7 +25316,7 @@ func (x *PressButtonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PressButtonRequest.ProtoReflect.Descriptor instead.
 func (*PressButtonRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{383}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{387}
 }
 
 func (x *PressButtonRequest) GetConversation() string {
@@ -25124,7 +25360,7 @@ type InvokeRequest struct {
 
 func (x *InvokeRequest) Reset() {
 	*x = InvokeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[384]
+	mi := &file_stentor_v1_api_proto_msgTypes[388]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25136,7 +25372,7 @@ func (x *InvokeRequest) String() string {
 func (*InvokeRequest) ProtoMessage() {}
 
 func (x *InvokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[384]
+	mi := &file_stentor_v1_api_proto_msgTypes[388]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25149,7 +25385,7 @@ func (x *InvokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvokeRequest.ProtoReflect.Descriptor instead.
 func (*InvokeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{384}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{388}
 }
 
 func (x *InvokeRequest) GetConversation() string {
@@ -25189,7 +25425,7 @@ type QueuedUpdate struct {
 
 func (x *QueuedUpdate) Reset() {
 	*x = QueuedUpdate{}
-	mi := &file_stentor_v1_api_proto_msgTypes[385]
+	mi := &file_stentor_v1_api_proto_msgTypes[389]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25201,7 +25437,7 @@ func (x *QueuedUpdate) String() string {
 func (*QueuedUpdate) ProtoMessage() {}
 
 func (x *QueuedUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[385]
+	mi := &file_stentor_v1_api_proto_msgTypes[389]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25214,7 +25450,7 @@ func (x *QueuedUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueuedUpdate.ProtoReflect.Descriptor instead.
 func (*QueuedUpdate) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{385}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{389}
 }
 
 func (x *QueuedUpdate) GetUpdate() uint64 {
@@ -25237,7 +25473,7 @@ type LaunchMiniAppRequest struct {
 
 func (x *LaunchMiniAppRequest) Reset() {
 	*x = LaunchMiniAppRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[386]
+	mi := &file_stentor_v1_api_proto_msgTypes[390]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25249,7 +25485,7 @@ func (x *LaunchMiniAppRequest) String() string {
 func (*LaunchMiniAppRequest) ProtoMessage() {}
 
 func (x *LaunchMiniAppRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[386]
+	mi := &file_stentor_v1_api_proto_msgTypes[390]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25262,7 +25498,7 @@ func (x *LaunchMiniAppRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaunchMiniAppRequest.ProtoReflect.Descriptor instead.
 func (*LaunchMiniAppRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{386}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{390}
 }
 
 func (x *LaunchMiniAppRequest) GetConversation() string {
@@ -25303,7 +25539,7 @@ type LaunchMiniAppResponse struct {
 
 func (x *LaunchMiniAppResponse) Reset() {
 	*x = LaunchMiniAppResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[387]
+	mi := &file_stentor_v1_api_proto_msgTypes[391]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25315,7 +25551,7 @@ func (x *LaunchMiniAppResponse) String() string {
 func (*LaunchMiniAppResponse) ProtoMessage() {}
 
 func (x *LaunchMiniAppResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[387]
+	mi := &file_stentor_v1_api_proto_msgTypes[391]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25328,7 +25564,7 @@ func (x *LaunchMiniAppResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaunchMiniAppResponse.ProtoReflect.Descriptor instead.
 func (*LaunchMiniAppResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{387}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{391}
 }
 
 func (x *LaunchMiniAppResponse) GetUrl() string {
@@ -25359,7 +25595,7 @@ type MiniAppResultRequest struct {
 
 func (x *MiniAppResultRequest) Reset() {
 	*x = MiniAppResultRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[388]
+	mi := &file_stentor_v1_api_proto_msgTypes[392]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25371,7 +25607,7 @@ func (x *MiniAppResultRequest) String() string {
 func (*MiniAppResultRequest) ProtoMessage() {}
 
 func (x *MiniAppResultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[388]
+	mi := &file_stentor_v1_api_proto_msgTypes[392]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25384,7 +25620,7 @@ func (x *MiniAppResultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MiniAppResultRequest.ProtoReflect.Descriptor instead.
 func (*MiniAppResultRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{388}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{392}
 }
 
 func (x *MiniAppResultRequest) GetConversation() string {
@@ -25430,7 +25666,7 @@ type GetMeRequest struct {
 
 func (x *GetMeRequest) Reset() {
 	*x = GetMeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[389]
+	mi := &file_stentor_v1_api_proto_msgTypes[393]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25442,7 +25678,7 @@ func (x *GetMeRequest) String() string {
 func (*GetMeRequest) ProtoMessage() {}
 
 func (x *GetMeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[389]
+	mi := &file_stentor_v1_api_proto_msgTypes[393]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25455,7 +25691,7 @@ func (x *GetMeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMeRequest.ProtoReflect.Descriptor instead.
 func (*GetMeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{389}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{393}
 }
 
 type GetMeResponse struct {
@@ -25470,7 +25706,7 @@ type GetMeResponse struct {
 
 func (x *GetMeResponse) Reset() {
 	*x = GetMeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[390]
+	mi := &file_stentor_v1_api_proto_msgTypes[394]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25482,7 +25718,7 @@ func (x *GetMeResponse) String() string {
 func (*GetMeResponse) ProtoMessage() {}
 
 func (x *GetMeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[390]
+	mi := &file_stentor_v1_api_proto_msgTypes[394]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25495,7 +25731,7 @@ func (x *GetMeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMeResponse.ProtoReflect.Descriptor instead.
 func (*GetMeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{390}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{394}
 }
 
 func (x *GetMeResponse) GetBot() *Bot {
@@ -25539,7 +25775,7 @@ type GetUpdatesRequest struct {
 
 func (x *GetUpdatesRequest) Reset() {
 	*x = GetUpdatesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[391]
+	mi := &file_stentor_v1_api_proto_msgTypes[395]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25551,7 +25787,7 @@ func (x *GetUpdatesRequest) String() string {
 func (*GetUpdatesRequest) ProtoMessage() {}
 
 func (x *GetUpdatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[391]
+	mi := &file_stentor_v1_api_proto_msgTypes[395]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25564,7 +25800,7 @@ func (x *GetUpdatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUpdatesRequest.ProtoReflect.Descriptor instead.
 func (*GetUpdatesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{391}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{395}
 }
 
 func (x *GetUpdatesRequest) GetAfter() uint64 {
@@ -25604,7 +25840,7 @@ type GetUpdatesResponse struct {
 
 func (x *GetUpdatesResponse) Reset() {
 	*x = GetUpdatesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[392]
+	mi := &file_stentor_v1_api_proto_msgTypes[396]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25616,7 +25852,7 @@ func (x *GetUpdatesResponse) String() string {
 func (*GetUpdatesResponse) ProtoMessage() {}
 
 func (x *GetUpdatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[392]
+	mi := &file_stentor_v1_api_proto_msgTypes[396]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25629,7 +25865,7 @@ func (x *GetUpdatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUpdatesResponse.ProtoReflect.Descriptor instead.
 func (*GetUpdatesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{392}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{396}
 }
 
 func (x *GetUpdatesResponse) GetUpdates() []*BotUpdate {
@@ -25662,7 +25898,7 @@ type BotUpdate struct {
 
 func (x *BotUpdate) Reset() {
 	*x = BotUpdate{}
-	mi := &file_stentor_v1_api_proto_msgTypes[393]
+	mi := &file_stentor_v1_api_proto_msgTypes[397]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25674,7 +25910,7 @@ func (x *BotUpdate) String() string {
 func (*BotUpdate) ProtoMessage() {}
 
 func (x *BotUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[393]
+	mi := &file_stentor_v1_api_proto_msgTypes[397]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25687,7 +25923,7 @@ func (x *BotUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotUpdate.ProtoReflect.Descriptor instead.
 func (*BotUpdate) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{393}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{397}
 }
 
 func (x *BotUpdate) GetNumber() uint64 {
@@ -25798,7 +26034,7 @@ type SetCommandsRequest struct {
 
 func (x *SetCommandsRequest) Reset() {
 	*x = SetCommandsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[394]
+	mi := &file_stentor_v1_api_proto_msgTypes[398]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25810,7 +26046,7 @@ func (x *SetCommandsRequest) String() string {
 func (*SetCommandsRequest) ProtoMessage() {}
 
 func (x *SetCommandsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[394]
+	mi := &file_stentor_v1_api_proto_msgTypes[398]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25823,7 +26059,7 @@ func (x *SetCommandsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetCommandsRequest.ProtoReflect.Descriptor instead.
 func (*SetCommandsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{394}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{398}
 }
 
 func (x *SetCommandsRequest) GetCommands() []*BotCommand {
@@ -25841,7 +26077,7 @@ type SetCommandsResponse struct {
 
 func (x *SetCommandsResponse) Reset() {
 	*x = SetCommandsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[395]
+	mi := &file_stentor_v1_api_proto_msgTypes[399]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25853,7 +26089,7 @@ func (x *SetCommandsResponse) String() string {
 func (*SetCommandsResponse) ProtoMessage() {}
 
 func (x *SetCommandsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[395]
+	mi := &file_stentor_v1_api_proto_msgTypes[399]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25866,7 +26102,7 @@ func (x *SetCommandsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetCommandsResponse.ProtoReflect.Descriptor instead.
 func (*SetCommandsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{395}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{399}
 }
 
 // Refused with ADDRESS_DENIED or MALFORMED.
@@ -25884,7 +26120,7 @@ type SetBotWebhookRequest struct {
 
 func (x *SetBotWebhookRequest) Reset() {
 	*x = SetBotWebhookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[396]
+	mi := &file_stentor_v1_api_proto_msgTypes[400]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25896,7 +26132,7 @@ func (x *SetBotWebhookRequest) String() string {
 func (*SetBotWebhookRequest) ProtoMessage() {}
 
 func (x *SetBotWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[396]
+	mi := &file_stentor_v1_api_proto_msgTypes[400]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25909,7 +26145,7 @@ func (x *SetBotWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBotWebhookRequest.ProtoReflect.Descriptor instead.
 func (*SetBotWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{396}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{400}
 }
 
 func (x *SetBotWebhookRequest) GetUrl() string {
@@ -25957,7 +26193,7 @@ type AllowedUpdates struct {
 
 func (x *AllowedUpdates) Reset() {
 	*x = AllowedUpdates{}
-	mi := &file_stentor_v1_api_proto_msgTypes[397]
+	mi := &file_stentor_v1_api_proto_msgTypes[401]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25969,7 +26205,7 @@ func (x *AllowedUpdates) String() string {
 func (*AllowedUpdates) ProtoMessage() {}
 
 func (x *AllowedUpdates) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[397]
+	mi := &file_stentor_v1_api_proto_msgTypes[401]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25982,7 +26218,7 @@ func (x *AllowedUpdates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowedUpdates.ProtoReflect.Descriptor instead.
 func (*AllowedUpdates) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{397}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{401}
 }
 
 func (x *AllowedUpdates) GetTypes() []string {
@@ -26000,7 +26236,7 @@ type SetBotWebhookResponse struct {
 
 func (x *SetBotWebhookResponse) Reset() {
 	*x = SetBotWebhookResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[398]
+	mi := &file_stentor_v1_api_proto_msgTypes[402]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26012,7 +26248,7 @@ func (x *SetBotWebhookResponse) String() string {
 func (*SetBotWebhookResponse) ProtoMessage() {}
 
 func (x *SetBotWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[398]
+	mi := &file_stentor_v1_api_proto_msgTypes[402]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26025,7 +26261,7 @@ func (x *SetBotWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBotWebhookResponse.ProtoReflect.Descriptor instead.
 func (*SetBotWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{398}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{402}
 }
 
 // The user's connected devices get a signal of type application/vnd.stentor.bot-answer+json with the body {"update":…,
@@ -26044,7 +26280,7 @@ type BotAnswerRequest struct {
 
 func (x *BotAnswerRequest) Reset() {
 	*x = BotAnswerRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[399]
+	mi := &file_stentor_v1_api_proto_msgTypes[403]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26056,7 +26292,7 @@ func (x *BotAnswerRequest) String() string {
 func (*BotAnswerRequest) ProtoMessage() {}
 
 func (x *BotAnswerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[399]
+	mi := &file_stentor_v1_api_proto_msgTypes[403]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26069,7 +26305,7 @@ func (x *BotAnswerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotAnswerRequest.ProtoReflect.Descriptor instead.
 func (*BotAnswerRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{399}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{403}
 }
 
 func (x *BotAnswerRequest) GetConversation() string {
@@ -26122,7 +26358,7 @@ type BotAnswerResponse struct {
 
 func (x *BotAnswerResponse) Reset() {
 	*x = BotAnswerResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[400]
+	mi := &file_stentor_v1_api_proto_msgTypes[404]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26134,7 +26370,7 @@ func (x *BotAnswerResponse) String() string {
 func (*BotAnswerResponse) ProtoMessage() {}
 
 func (x *BotAnswerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[400]
+	mi := &file_stentor_v1_api_proto_msgTypes[404]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26147,7 +26383,7 @@ func (x *BotAnswerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotAnswerResponse.ProtoReflect.Descriptor instead.
 func (*BotAnswerResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{400}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{404}
 }
 
 // Connected devices get a signal of type application/vnd.stentor.stream+json with the body {"stream":…, "text":…}.
@@ -26162,7 +26398,7 @@ type StreamTextRequest struct {
 
 func (x *StreamTextRequest) Reset() {
 	*x = StreamTextRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[401]
+	mi := &file_stentor_v1_api_proto_msgTypes[405]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26174,7 +26410,7 @@ func (x *StreamTextRequest) String() string {
 func (*StreamTextRequest) ProtoMessage() {}
 
 func (x *StreamTextRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[401]
+	mi := &file_stentor_v1_api_proto_msgTypes[405]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26187,7 +26423,7 @@ func (x *StreamTextRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamTextRequest.ProtoReflect.Descriptor instead.
 func (*StreamTextRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{401}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{405}
 }
 
 func (x *StreamTextRequest) GetConversation() string {
@@ -26219,7 +26455,7 @@ type StreamTextResponse struct {
 
 func (x *StreamTextResponse) Reset() {
 	*x = StreamTextResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[402]
+	mi := &file_stentor_v1_api_proto_msgTypes[406]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26231,7 +26467,7 @@ func (x *StreamTextResponse) String() string {
 func (*StreamTextResponse) ProtoMessage() {}
 
 func (x *StreamTextResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[402]
+	mi := &file_stentor_v1_api_proto_msgTypes[406]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26244,7 +26480,7 @@ func (x *StreamTextResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamTextResponse.ProtoReflect.Descriptor instead.
 func (*StreamTextResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{402}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{406}
 }
 
 // Telegram's Bot API names users and chats by numbers. Refused with UNKNOWN_CONVERSATION if the bot has not met this one.
@@ -26257,7 +26493,7 @@ type ResolveNumberRequest struct {
 
 func (x *ResolveNumberRequest) Reset() {
 	*x = ResolveNumberRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[403]
+	mi := &file_stentor_v1_api_proto_msgTypes[407]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26269,7 +26505,7 @@ func (x *ResolveNumberRequest) String() string {
 func (*ResolveNumberRequest) ProtoMessage() {}
 
 func (x *ResolveNumberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[403]
+	mi := &file_stentor_v1_api_proto_msgTypes[407]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26282,7 +26518,7 @@ func (x *ResolveNumberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveNumberRequest.ProtoReflect.Descriptor instead.
 func (*ResolveNumberRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{403}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{407}
 }
 
 func (x *ResolveNumberRequest) GetNumber() int64 {
@@ -26302,7 +26538,7 @@ type ResolveNumberResponse struct {
 
 func (x *ResolveNumberResponse) Reset() {
 	*x = ResolveNumberResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[404]
+	mi := &file_stentor_v1_api_proto_msgTypes[408]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26314,7 +26550,7 @@ func (x *ResolveNumberResponse) String() string {
 func (*ResolveNumberResponse) ProtoMessage() {}
 
 func (x *ResolveNumberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[404]
+	mi := &file_stentor_v1_api_proto_msgTypes[408]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26327,7 +26563,7 @@ func (x *ResolveNumberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveNumberResponse.ProtoReflect.Descriptor instead.
 func (*ResolveNumberResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{404}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{408}
 }
 
 func (x *ResolveNumberResponse) GetConversation() string {
@@ -26355,7 +26591,7 @@ type GetCardsRequest struct {
 
 func (x *GetCardsRequest) Reset() {
 	*x = GetCardsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[405]
+	mi := &file_stentor_v1_api_proto_msgTypes[409]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26367,7 +26603,7 @@ func (x *GetCardsRequest) String() string {
 func (*GetCardsRequest) ProtoMessage() {}
 
 func (x *GetCardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[405]
+	mi := &file_stentor_v1_api_proto_msgTypes[409]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26380,7 +26616,7 @@ func (x *GetCardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCardsRequest.ProtoReflect.Descriptor instead.
 func (*GetCardsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{405}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{409}
 }
 
 func (x *GetCardsRequest) GetConversation() string {
@@ -26414,7 +26650,7 @@ type GetCardsResponse struct {
 
 func (x *GetCardsResponse) Reset() {
 	*x = GetCardsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[406]
+	mi := &file_stentor_v1_api_proto_msgTypes[410]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26426,7 +26662,7 @@ func (x *GetCardsResponse) String() string {
 func (*GetCardsResponse) ProtoMessage() {}
 
 func (x *GetCardsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[406]
+	mi := &file_stentor_v1_api_proto_msgTypes[410]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26439,7 +26675,7 @@ func (x *GetCardsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCardsResponse.ProtoReflect.Descriptor instead.
 func (*GetCardsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{406}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{410}
 }
 
 func (x *GetCardsResponse) GetCards() []*CardState {
@@ -26472,7 +26708,7 @@ type CardState struct {
 
 func (x *CardState) Reset() {
 	*x = CardState{}
-	mi := &file_stentor_v1_api_proto_msgTypes[407]
+	mi := &file_stentor_v1_api_proto_msgTypes[411]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26484,7 +26720,7 @@ func (x *CardState) String() string {
 func (*CardState) ProtoMessage() {}
 
 func (x *CardState) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[407]
+	mi := &file_stentor_v1_api_proto_msgTypes[411]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26497,7 +26733,7 @@ func (x *CardState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CardState.ProtoReflect.Descriptor instead.
 func (*CardState) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{407}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{411}
 }
 
 func (x *CardState) GetSeq() uint64 {
@@ -26568,7 +26804,7 @@ type TaskState struct {
 
 func (x *TaskState) Reset() {
 	*x = TaskState{}
-	mi := &file_stentor_v1_api_proto_msgTypes[408]
+	mi := &file_stentor_v1_api_proto_msgTypes[412]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26580,7 +26816,7 @@ func (x *TaskState) String() string {
 func (*TaskState) ProtoMessage() {}
 
 func (x *TaskState) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[408]
+	mi := &file_stentor_v1_api_proto_msgTypes[412]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26593,7 +26829,7 @@ func (x *TaskState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskState.ProtoReflect.Descriptor instead.
 func (*TaskState) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{408}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{412}
 }
 
 func (x *TaskState) GetTask() string {
@@ -26634,7 +26870,7 @@ type Attendee struct {
 
 func (x *Attendee) Reset() {
 	*x = Attendee{}
-	mi := &file_stentor_v1_api_proto_msgTypes[409]
+	mi := &file_stentor_v1_api_proto_msgTypes[413]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26646,7 +26882,7 @@ func (x *Attendee) String() string {
 func (*Attendee) ProtoMessage() {}
 
 func (x *Attendee) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[409]
+	mi := &file_stentor_v1_api_proto_msgTypes[413]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26659,7 +26895,7 @@ func (x *Attendee) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attendee.ProtoReflect.Descriptor instead.
 func (*Attendee) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{409}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{413}
 }
 
 func (x *Attendee) GetUser() string {
@@ -26692,7 +26928,7 @@ type ChangeTaskRequest struct {
 
 func (x *ChangeTaskRequest) Reset() {
 	*x = ChangeTaskRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[410]
+	mi := &file_stentor_v1_api_proto_msgTypes[414]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26704,7 +26940,7 @@ func (x *ChangeTaskRequest) String() string {
 func (*ChangeTaskRequest) ProtoMessage() {}
 
 func (x *ChangeTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[410]
+	mi := &file_stentor_v1_api_proto_msgTypes[414]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26717,7 +26953,7 @@ func (x *ChangeTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTaskRequest.ProtoReflect.Descriptor instead.
 func (*ChangeTaskRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{410}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{414}
 }
 
 func (x *ChangeTaskRequest) GetConversation() string {
@@ -26775,7 +27011,7 @@ type RespondRequest struct {
 
 func (x *RespondRequest) Reset() {
 	*x = RespondRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[411]
+	mi := &file_stentor_v1_api_proto_msgTypes[415]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26787,7 +27023,7 @@ func (x *RespondRequest) String() string {
 func (*RespondRequest) ProtoMessage() {}
 
 func (x *RespondRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[411]
+	mi := &file_stentor_v1_api_proto_msgTypes[415]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26800,7 +27036,7 @@ func (x *RespondRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RespondRequest.ProtoReflect.Descriptor instead.
 func (*RespondRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{411}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{415}
 }
 
 func (x *RespondRequest) GetConversation() string {
@@ -26842,7 +27078,7 @@ type GetCalendarFileRequest struct {
 
 func (x *GetCalendarFileRequest) Reset() {
 	*x = GetCalendarFileRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[412]
+	mi := &file_stentor_v1_api_proto_msgTypes[416]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26854,7 +27090,7 @@ func (x *GetCalendarFileRequest) String() string {
 func (*GetCalendarFileRequest) ProtoMessage() {}
 
 func (x *GetCalendarFileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[412]
+	mi := &file_stentor_v1_api_proto_msgTypes[416]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26867,7 +27103,7 @@ func (x *GetCalendarFileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCalendarFileRequest.ProtoReflect.Descriptor instead.
 func (*GetCalendarFileRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{412}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{416}
 }
 
 func (x *GetCalendarFileRequest) GetConversation() string {
@@ -26894,7 +27130,7 @@ type CalendarFile struct {
 
 func (x *CalendarFile) Reset() {
 	*x = CalendarFile{}
-	mi := &file_stentor_v1_api_proto_msgTypes[413]
+	mi := &file_stentor_v1_api_proto_msgTypes[417]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26906,7 +27142,7 @@ func (x *CalendarFile) String() string {
 func (*CalendarFile) ProtoMessage() {}
 
 func (x *CalendarFile) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[413]
+	mi := &file_stentor_v1_api_proto_msgTypes[417]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26919,7 +27155,7 @@ func (x *CalendarFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CalendarFile.ProtoReflect.Descriptor instead.
 func (*CalendarFile) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{413}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{417}
 }
 
 func (x *CalendarFile) GetName() string {
@@ -26954,7 +27190,7 @@ type Payment struct {
 
 func (x *Payment) Reset() {
 	*x = Payment{}
-	mi := &file_stentor_v1_api_proto_msgTypes[414]
+	mi := &file_stentor_v1_api_proto_msgTypes[418]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26966,7 +27202,7 @@ func (x *Payment) String() string {
 func (*Payment) ProtoMessage() {}
 
 func (x *Payment) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[414]
+	mi := &file_stentor_v1_api_proto_msgTypes[418]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26979,7 +27215,7 @@ func (x *Payment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Payment.ProtoReflect.Descriptor instead.
 func (*Payment) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{414}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{418}
 }
 
 func (x *Payment) GetId() string {
@@ -27065,7 +27301,7 @@ type CheckoutRequest struct {
 
 func (x *CheckoutRequest) Reset() {
 	*x = CheckoutRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[415]
+	mi := &file_stentor_v1_api_proto_msgTypes[419]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27077,7 +27313,7 @@ func (x *CheckoutRequest) String() string {
 func (*CheckoutRequest) ProtoMessage() {}
 
 func (x *CheckoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[415]
+	mi := &file_stentor_v1_api_proto_msgTypes[419]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27090,7 +27326,7 @@ func (x *CheckoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckoutRequest.ProtoReflect.Descriptor instead.
 func (*CheckoutRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{415}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{419}
 }
 
 func (x *CheckoutRequest) GetConversation() string {
@@ -27124,7 +27360,7 @@ type CheckoutResponse struct {
 
 func (x *CheckoutResponse) Reset() {
 	*x = CheckoutResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[416]
+	mi := &file_stentor_v1_api_proto_msgTypes[420]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27136,7 +27372,7 @@ func (x *CheckoutResponse) String() string {
 func (*CheckoutResponse) ProtoMessage() {}
 
 func (x *CheckoutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[416]
+	mi := &file_stentor_v1_api_proto_msgTypes[420]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27149,7 +27385,7 @@ func (x *CheckoutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckoutResponse.ProtoReflect.Descriptor instead.
 func (*CheckoutResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{416}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{420}
 }
 
 func (x *CheckoutResponse) GetPayment() *Payment {
@@ -27178,7 +27414,7 @@ type ConfirmCheckoutRequest struct {
 
 func (x *ConfirmCheckoutRequest) Reset() {
 	*x = ConfirmCheckoutRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[417]
+	mi := &file_stentor_v1_api_proto_msgTypes[421]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27190,7 +27426,7 @@ func (x *ConfirmCheckoutRequest) String() string {
 func (*ConfirmCheckoutRequest) ProtoMessage() {}
 
 func (x *ConfirmCheckoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[417]
+	mi := &file_stentor_v1_api_proto_msgTypes[421]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27203,7 +27439,7 @@ func (x *ConfirmCheckoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmCheckoutRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmCheckoutRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{417}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{421}
 }
 
 func (x *ConfirmCheckoutRequest) GetConversation() string {
@@ -27238,7 +27474,7 @@ type ListPaymentsRequest struct {
 
 func (x *ListPaymentsRequest) Reset() {
 	*x = ListPaymentsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[418]
+	mi := &file_stentor_v1_api_proto_msgTypes[422]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27250,7 +27486,7 @@ func (x *ListPaymentsRequest) String() string {
 func (*ListPaymentsRequest) ProtoMessage() {}
 
 func (x *ListPaymentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[418]
+	mi := &file_stentor_v1_api_proto_msgTypes[422]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27263,7 +27499,7 @@ func (x *ListPaymentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPaymentsRequest.ProtoReflect.Descriptor instead.
 func (*ListPaymentsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{418}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{422}
 }
 
 func (x *ListPaymentsRequest) GetConversation() string {
@@ -27298,7 +27534,7 @@ type ListPaymentsResponse struct {
 
 func (x *ListPaymentsResponse) Reset() {
 	*x = ListPaymentsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[419]
+	mi := &file_stentor_v1_api_proto_msgTypes[423]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27310,7 +27546,7 @@ func (x *ListPaymentsResponse) String() string {
 func (*ListPaymentsResponse) ProtoMessage() {}
 
 func (x *ListPaymentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[419]
+	mi := &file_stentor_v1_api_proto_msgTypes[423]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27323,7 +27559,7 @@ func (x *ListPaymentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPaymentsResponse.ProtoReflect.Descriptor instead.
 func (*ListPaymentsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{419}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{423}
 }
 
 func (x *ListPaymentsResponse) GetPayments() []*Payment {
@@ -27360,7 +27596,7 @@ type SetPaymentProviderRequest struct {
 
 func (x *SetPaymentProviderRequest) Reset() {
 	*x = SetPaymentProviderRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[420]
+	mi := &file_stentor_v1_api_proto_msgTypes[424]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27372,7 +27608,7 @@ func (x *SetPaymentProviderRequest) String() string {
 func (*SetPaymentProviderRequest) ProtoMessage() {}
 
 func (x *SetPaymentProviderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[420]
+	mi := &file_stentor_v1_api_proto_msgTypes[424]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27385,7 +27621,7 @@ func (x *SetPaymentProviderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPaymentProviderRequest.ProtoReflect.Descriptor instead.
 func (*SetPaymentProviderRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{420}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{424}
 }
 
 func (x *SetPaymentProviderRequest) GetName() string {
@@ -27431,7 +27667,7 @@ type GetPaymentProviderRequest struct {
 
 func (x *GetPaymentProviderRequest) Reset() {
 	*x = GetPaymentProviderRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[421]
+	mi := &file_stentor_v1_api_proto_msgTypes[425]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27443,7 +27679,7 @@ func (x *GetPaymentProviderRequest) String() string {
 func (*GetPaymentProviderRequest) ProtoMessage() {}
 
 func (x *GetPaymentProviderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[421]
+	mi := &file_stentor_v1_api_proto_msgTypes[425]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27456,7 +27692,7 @@ func (x *GetPaymentProviderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPaymentProviderRequest.ProtoReflect.Descriptor instead.
 func (*GetPaymentProviderRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{421}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{425}
 }
 
 type PaymentProvider struct {
@@ -27471,7 +27707,7 @@ type PaymentProvider struct {
 
 func (x *PaymentProvider) Reset() {
 	*x = PaymentProvider{}
-	mi := &file_stentor_v1_api_proto_msgTypes[422]
+	mi := &file_stentor_v1_api_proto_msgTypes[426]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27483,7 +27719,7 @@ func (x *PaymentProvider) String() string {
 func (*PaymentProvider) ProtoMessage() {}
 
 func (x *PaymentProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[422]
+	mi := &file_stentor_v1_api_proto_msgTypes[426]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27496,7 +27732,7 @@ func (x *PaymentProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PaymentProvider.ProtoReflect.Descriptor instead.
 func (*PaymentProvider) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{422}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{426}
 }
 
 func (x *PaymentProvider) GetName() string {
@@ -27636,14 +27872,16 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x06device\x18\x02 \x01(\tR\x06device\x12#\n" +
 	"\rallow_missing\x18\x03 \x01(\bR\fallowMissing\x12#\n" +
 	"\rrevoke_tokens\x18\x04 \x01(\bR\frevokeTokens\"\x16\n" +
-	"\x14RemoveDeviceResponse\"#\n" +
+	"\x14RemoveDeviceResponse\";\n" +
 	"\rLocateRequest\x12\x12\n" +
-	"\x04zone\x18\x01 \x01(\tR\x04zone\"A\n" +
+	"\x04zone\x18\x01 \x01(\tR\x04zone\x12\x16\n" +
+	"\x06region\x18\x02 \x01(\tR\x06region\"A\n" +
 	"\x0eLocateResponse\x12/\n" +
-	"\bgateways\x18\x01 \x03(\v2\x13.stentor.v1.GatewayR\bgateways\"7\n" +
+	"\bgateways\x18\x01 \x03(\v2\x13.stentor.v1.GatewayR\bgateways\"O\n" +
 	"\aGateway\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x12\n" +
-	"\x04zone\x18\x02 \x01(\tR\x04zone\"\xa7\x01\n" +
+	"\x04zone\x18\x02 \x01(\tR\x04zone\x12\x16\n" +
+	"\x06region\x18\x03 \x01(\tR\x06region\"\xa7\x01\n" +
 	"\x0ePreviewRequest\x12F\n" +
 	"\rchange_broker\x18\x01 \x01(\v2\x1f.stentor.v1.ChangeBrokerRequestH\x00R\fchangeBroker\x12C\n" +
 	"\fmove_replica\x18\x02 \x01(\v2\x1e.stentor.v1.MoveReplicaRequestH\x00R\vmoveReplicaB\b\n" +
@@ -27857,10 +28095,23 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x06action\x18\x02 \x01(\x0e2\x18.stentor.v1.BrokerActionR\x06action\"H\n" +
 	"\x14ChangeBrokerResponse\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\tR\x05state\x12\x1a\n" +
-	"\breplicas\x18\x02 \x01(\rR\breplicas\"d\n" +
+	"\breplicas\x18\x02 \x01(\rR\breplicas\"=\n" +
+	"\aRegions\x12\x18\n" +
+	"\aleaders\x18\x01 \x03(\tR\aleaders\x12\x18\n" +
+	"\astandby\x18\x02 \x01(\tR\astandby\"p\n" +
+	"\x11SetRegionsRequest\x120\n" +
+	"\aleaders\x18\x01 \x01(\v2\x16.stentor.v1.RegionListR\aleaders\x12\x1d\n" +
+	"\astandby\x18\x02 \x01(\tH\x00R\astandby\x88\x01\x01B\n" +
+	"\n" +
+	"\b_standby\"&\n" +
+	"\n" +
+	"RegionList\x12\x18\n" +
+	"\aregions\x18\x01 \x03(\tR\aregions\"\x14\n" +
+	"\x12SetRegionsResponse\"\x8b\x01\n" +
 	"\rRescueRequest\x12!\n" +
 	"\fconfirm_lost\x18\x01 \x03(\tR\vconfirmLost\x120\n" +
-	"\x14confirm_empty_shards\x18\x02 \x01(\bR\x12confirmEmptyShards\"\x8d\x01\n" +
+	"\x14confirm_empty_shards\x18\x02 \x01(\bR\x12confirmEmptyShards\x12%\n" +
+	"\x0epromote_region\x18\x03 \x01(\tR\rpromoteRegion\"\x8d\x01\n" +
 	"\x0eRescueResponse\x12\x12\n" +
 	"\x04lost\x18\x01 \x03(\tR\x04lost\x120\n" +
 	"\x06shards\x18\x02 \x03(\v2\x18.stentor.v1.RescuedShardR\x06shards\x12\x12\n" +
@@ -27927,7 +28178,7 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\talgorithm\x18\x02 \x01(\tR\talgorithm\x12$\n" +
 	"\x0epublic_key_pem\x18\x03 \x01(\tR\fpublicKeyPem\x12 \n" +
 	"\vdevelopment\x18\x04 \x01(\bR\vdevelopment\"\x0f\n" +
-	"\rStatusRequest\"\xb9\x03\n" +
+	"\rStatusRequest\"\xd2\x03\n" +
 	"\n" +
 	"NodeStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
@@ -27945,7 +28196,8 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\bahead_ms\x18\v \x01(\x12H\x00R\aaheadMs\x88\x01\x01\x12\x1d\n" +
 	"\tconsumers\x18\xc0\x02 \x03(\tR\tconsumers\x12.\n" +
 	"\x06faults\x18\x94\x05 \x03(\v2\x15.stentor.v1.NodeFaultR\x06faults\x12\x1b\n" +
-	"\bcordoned\x18\x95\x05 \x01(\bR\bcordonedB\v\n" +
+	"\bcordoned\x18\x95\x05 \x01(\bR\bcordoned\x12\x17\n" +
+	"\x06region\x18\xc6\x05 \x01(\tR\x06regionB\v\n" +
 	"\t_ahead_ms\"k\n" +
 	"\n" +
 	"DiskStatus\x12\x1d\n" +
@@ -27954,7 +28206,7 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\n" +
 	"free_bytes\x18\x02 \x01(\x04R\tfreeBytes\x12\x1f\n" +
 	"\vspare_bytes\x18\x03 \x01(\x12R\n" +
-	"spareBytes\"\x82\x05\n" +
+	"spareBytes\"\xc1\x05\n" +
 	"\vShardStatus\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12\x12\n" +
@@ -27977,12 +28229,14 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"first_slot\x18\x0e \x01(\rR\tfirstSlot\x12\x19\n" +
 	"\bend_slot\x18\x0f \x01(\rR\aendSlot\x125\n" +
 	"\breplicas\x18\x10 \x03(\v2\x19.stentor.v1.ReplicaStatusR\breplicas\x12\x17\n" +
-	"\x06parent\x18\xe0\x03 \x01(\rR\x06parent\x12&\n" +
-	"\x0esplitting_into\x18\xe1\x03 \x01(\rR\rsplittingInto\"b\n" +
+	"\x06parent\x18\xe0\x03 \x01(\rR\x06parent\x12*\n" +
+	"\x0estandby_lag_ms\x18\xc6\x05 \x01(\x04H\x00R\fstandbyLagMs\x88\x01\x01\x12&\n" +
+	"\x0esplitting_into\x18\xe1\x03 \x01(\rR\rsplittingIntoB\x11\n" +
+	"\x0f_standby_lag_ms\"b\n" +
 	"\rReplicaStatus\x12\x16\n" +
 	"\x06broker\x18\x01 \x01(\tR\x06broker\x12#\n" +
 	"\rapplied_index\x18\x02 \x01(\x04R\fappliedIndex\x12\x14\n" +
-	"\x05bytes\x18U \x01(\x04R\x05bytes\"\xd9\x02\n" +
+	"\x05bytes\x18U \x01(\x04R\x05bytes\"\x89\x03\n" +
 	"\x0eStatusResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12+\n" +
@@ -27994,7 +28248,8 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x0erestoring_apps\x18\x80\x05 \x03(\tR\rrestoringApps\x12 \n" +
 	"\vfrozen_apps\x18\x94\x05 \x03(\tR\n" +
 	"frozenApps\x12\x17\n" +
-	"\atime_ms\x18\x06 \x01(\x04R\x06timeMs\"G\n" +
+	"\atime_ms\x18\x06 \x01(\x04R\x06timeMs\x12.\n" +
+	"\aregions\x18\xc6\x05 \x01(\v2\x13.stentor.v1.RegionsR\aregions\"G\n" +
 	"\tNodeFault\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04peer\x18\x02 \x01(\tR\x04peer\x12\x12\n" +
@@ -29760,7 +30015,7 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x05Watch\x12\x1e.stentor.v1.GetPresenceRequest\x1a\x1f.stentor.v1.GetPresenceResponse0\x012\xb6\x01\n" +
 	"\bGateways\x12E\n" +
 	"\x06Locate\x12\x19.stentor.v1.LocateRequest\x1a\x1a.stentor.v1.LocateResponse\"\x04\xc8\xf3\x18\x01\x12c\n" +
-	"\x10RedeemSignInCode\x12#.stentor.v1.RedeemSignInCodeRequest\x1a$.stentor.v1.RedeemSignInCodeResponse\"\x04\xc8\xf3\x18\x032\xff2\n" +
+	"\x10RedeemSignInCode\x12#.stentor.v1.RedeemSignInCodeRequest\x1a$.stentor.v1.RedeemSignInCodeResponse\"\x04\xc8\xf3\x18\x032\xd23\n" +
 	"\x05Admin\x12E\n" +
 	"\x06Status\x12\x19.stentor.v1.StatusRequest\x1a\x1a.stentor.v1.StatusResponse\"\x04\xc8\xf3\x18\x01\x12E\n" +
 	"\x06Shards\x12\x19.stentor.v1.ShardsRequest\x1a\x1a.stentor.v1.ShardsResponse\"\x04\xc8\xf3\x18\x01\x12E\n" +
@@ -29781,7 +30036,9 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"SplitShard\x12\x1d.stentor.v1.SplitShardRequest\x1a\x1e.stentor.v1.SplitShardResponse\"\x04\xc8\xf3\x18\x02\x12L\n" +
 	"\fGetAutoSplit\x12\x1f.stentor.v1.GetAutoSplitRequest\x1a\x15.stentor.v1.AutoSplit\"\x04\xc8\xf3\x18\x01\x12L\n" +
 	"\fSetAutoSplit\x12\x1f.stentor.v1.SetAutoSplitRequest\x1a\x15.stentor.v1.AutoSplit\"\x04\xc8\xf3\x18\x02\x12W\n" +
-	"\fChangeBroker\x12\x1f.stentor.v1.ChangeBrokerRequest\x1a .stentor.v1.ChangeBrokerResponse\"\x04\xc8\xf3\x18\x02\x12E\n" +
+	"\fChangeBroker\x12\x1f.stentor.v1.ChangeBrokerRequest\x1a .stentor.v1.ChangeBrokerResponse\"\x04\xc8\xf3\x18\x02\x12Q\n" +
+	"\n" +
+	"SetRegions\x12\x1d.stentor.v1.SetRegionsRequest\x1a\x1e.stentor.v1.SetRegionsResponse\"\x04\xc8\xf3\x18\x02\x12E\n" +
 	"\x06Rescue\x12\x19.stentor.v1.RescueRequest\x1a\x1a.stentor.v1.RescueResponse\"\x04\xc8\xf3\x18\x02\x12J\n" +
 	"\tReadShard\x12\x1c.stentor.v1.ReadShardRequest\x1a\x1d.stentor.v1.ReadShardResponse0\x01\x12]\n" +
 	"\x0eAppendImported\x12!.stentor.v1.AppendImportedRequest\x1a\".stentor.v1.AppendImportedResponse\"\x04\xc8\xf3\x18\x02\x12H\n" +
@@ -29944,7 +30201,7 @@ func file_stentor_v1_api_proto_rawDescGZIP() []byte {
 }
 
 var file_stentor_v1_api_proto_enumTypes = make([]protoimpl.EnumInfo, 24)
-var file_stentor_v1_api_proto_msgTypes = make([]protoimpl.MessageInfo, 429)
+var file_stentor_v1_api_proto_msgTypes = make([]protoimpl.MessageInfo, 433)
 var file_stentor_v1_api_proto_goTypes = []any{
 	(Retry)(0),                           // 0: stentor.v1.Retry
 	(BackupStatePart)(0),                 // 1: stentor.v1.BackupStatePart
@@ -30038,476 +30295,480 @@ var file_stentor_v1_api_proto_goTypes = []any{
 	(*SetAutoSplitRequest)(nil),          // 89: stentor.v1.SetAutoSplitRequest
 	(*ChangeBrokerRequest)(nil),          // 90: stentor.v1.ChangeBrokerRequest
 	(*ChangeBrokerResponse)(nil),         // 91: stentor.v1.ChangeBrokerResponse
-	(*RescueRequest)(nil),                // 92: stentor.v1.RescueRequest
-	(*RescueResponse)(nil),               // 93: stentor.v1.RescueResponse
-	(*RescuedShard)(nil),                 // 94: stentor.v1.RescuedShard
-	(*RotateGossipKeyRequest)(nil),       // 95: stentor.v1.RotateGossipKeyRequest
-	(*RotateGossipKeyResponse)(nil),      // 96: stentor.v1.RotateGossipKeyResponse
-	(*UpgradeRequest)(nil),               // 97: stentor.v1.UpgradeRequest
-	(*UpgradeResponse)(nil),              // 98: stentor.v1.UpgradeResponse
-	(*UpgradeNode)(nil),                  // 99: stentor.v1.UpgradeNode
-	(*ListAppsRequest)(nil),              // 100: stentor.v1.ListAppsRequest
-	(*ListAppsResponse)(nil),             // 101: stentor.v1.ListAppsResponse
-	(*PutAppRequest)(nil),                // 102: stentor.v1.PutAppRequest
-	(*PutAppResponse)(nil),               // 103: stentor.v1.PutAppResponse
-	(*FreezeAppRequest)(nil),             // 104: stentor.v1.FreezeAppRequest
-	(*FreezeAppResponse)(nil),            // 105: stentor.v1.FreezeAppResponse
-	(*RemoveAppRequest)(nil),             // 106: stentor.v1.RemoveAppRequest
-	(*RemoveAppResponse)(nil),            // 107: stentor.v1.RemoveAppResponse
-	(*RevokeRequest)(nil),                // 108: stentor.v1.RevokeRequest
-	(*RevokeResponse)(nil),               // 109: stentor.v1.RevokeResponse
-	(*App)(nil),                          // 110: stentor.v1.App
-	(*SigningKey)(nil),                   // 111: stentor.v1.SigningKey
-	(*StatusRequest)(nil),                // 112: stentor.v1.StatusRequest
-	(*NodeStatus)(nil),                   // 113: stentor.v1.NodeStatus
-	(*DiskStatus)(nil),                   // 114: stentor.v1.DiskStatus
-	(*ShardStatus)(nil),                  // 115: stentor.v1.ShardStatus
-	(*ReplicaStatus)(nil),                // 116: stentor.v1.ReplicaStatus
-	(*StatusResponse)(nil),               // 117: stentor.v1.StatusResponse
-	(*NodeFault)(nil),                    // 118: stentor.v1.NodeFault
-	(*CordonRequest)(nil),                // 119: stentor.v1.CordonRequest
-	(*CordonResponse)(nil),               // 120: stentor.v1.CordonResponse
-	(*ShardsRequest)(nil),                // 121: stentor.v1.ShardsRequest
-	(*ShardsResponse)(nil),               // 122: stentor.v1.ShardsResponse
-	(*TransferLeaderRequest)(nil),        // 123: stentor.v1.TransferLeaderRequest
-	(*TransferLeaderResponse)(nil),       // 124: stentor.v1.TransferLeaderResponse
-	(*VerifyLocalRequest)(nil),           // 125: stentor.v1.VerifyLocalRequest
-	(*ScrubRequest)(nil),                 // 126: stentor.v1.ScrubRequest
-	(*ScrubResponse)(nil),                // 127: stentor.v1.ScrubResponse
-	(*ScrubBacklog)(nil),                 // 128: stentor.v1.ScrubBacklog
-	(*ShardPosition)(nil),                // 129: stentor.v1.ShardPosition
-	(*ReplicaReport)(nil),                // 130: stentor.v1.ReplicaReport
-	(*Problem)(nil),                      // 131: stentor.v1.Problem
-	(*VerifyLocalResponse)(nil),          // 132: stentor.v1.VerifyLocalResponse
-	(*GetAppConfigRequest)(nil),          // 133: stentor.v1.GetAppConfigRequest
-	(*SetAppConfigRequest)(nil),          // 134: stentor.v1.SetAppConfigRequest
-	(*AppConfig)(nil),                    // 135: stentor.v1.AppConfig
-	(*EncryptionPolicy)(nil),             // 136: stentor.v1.EncryptionPolicy
-	(*Policy)(nil),                       // 137: stentor.v1.Policy
-	(*TokenRules)(nil),                   // 138: stentor.v1.TokenRules
-	(*AppLimits)(nil),                    // 139: stentor.v1.AppLimits
-	(*Safeguards)(nil),                   // 140: stentor.v1.Safeguards
-	(*GetSafeguardsRequest)(nil),         // 141: stentor.v1.GetSafeguardsRequest
-	(*SetSafeguardsRequest)(nil),         // 142: stentor.v1.SetSafeguardsRequest
-	(*SuspendUserRequest)(nil),           // 143: stentor.v1.SuspendUserRequest
-	(*SuspendUserResponse)(nil),          // 144: stentor.v1.SuspendUserResponse
-	(*Suspension)(nil),                   // 145: stentor.v1.Suspension
-	(*ListSuspensionsRequest)(nil),       // 146: stentor.v1.ListSuspensionsRequest
-	(*ListSuspensionsResponse)(nil),      // 147: stentor.v1.ListSuspensionsResponse
-	(*ListUsersRequest)(nil),             // 148: stentor.v1.ListUsersRequest
-	(*ListUsersResponse)(nil),            // 149: stentor.v1.ListUsersResponse
-	(*ListedUser)(nil),                   // 150: stentor.v1.ListedUser
-	(*GetHoldRequest)(nil),               // 151: stentor.v1.GetHoldRequest
-	(*GetHoldResponse)(nil),              // 152: stentor.v1.GetHoldResponse
-	(*Rates)(nil),                        // 153: stentor.v1.Rates
-	(*RateLimit)(nil),                    // 154: stentor.v1.RateLimit
-	(*GetAppUsageRequest)(nil),           // 155: stentor.v1.GetAppUsageRequest
-	(*AppUsage)(nil),                     // 156: stentor.v1.AppUsage
-	(*RequestContactRequest)(nil),        // 157: stentor.v1.RequestContactRequest
-	(*AnswerContactRequest)(nil),         // 158: stentor.v1.AnswerContactRequest
-	(*RemoveContactRequest)(nil),         // 159: stentor.v1.RemoveContactRequest
-	(*ContactResponse)(nil),              // 160: stentor.v1.ContactResponse
-	(*ListContactsRequest)(nil),          // 161: stentor.v1.ListContactsRequest
-	(*ListContactsResponse)(nil),         // 162: stentor.v1.ListContactsResponse
-	(*Contact)(nil),                      // 163: stentor.v1.Contact
-	(*ListInvitationsRequest)(nil),       // 164: stentor.v1.ListInvitationsRequest
-	(*ListInvitationsResponse)(nil),      // 165: stentor.v1.ListInvitationsResponse
-	(*ReceivedInvitation)(nil),           // 166: stentor.v1.ReceivedInvitation
-	(*AnswerInvitationRequest)(nil),      // 167: stentor.v1.AnswerInvitationRequest
-	(*AnswerInvitationResponse)(nil),     // 168: stentor.v1.AnswerInvitationResponse
-	(*WithdrawInvitationRequest)(nil),    // 169: stentor.v1.WithdrawInvitationRequest
-	(*WithdrawInvitationResponse)(nil),   // 170: stentor.v1.WithdrawInvitationResponse
-	(*ListInvitedRequest)(nil),           // 171: stentor.v1.ListInvitedRequest
-	(*ListInvitedResponse)(nil),          // 172: stentor.v1.ListInvitedResponse
-	(*InvitedUser)(nil),                  // 173: stentor.v1.InvitedUser
-	(*AnswerMessageRequestRequest)(nil),  // 174: stentor.v1.AnswerMessageRequestRequest
-	(*AnswerMessageRequestResponse)(nil), // 175: stentor.v1.AnswerMessageRequestResponse
-	(*ListPinsRequest)(nil),              // 176: stentor.v1.ListPinsRequest
-	(*ListPinsResponse)(nil),             // 177: stentor.v1.ListPinsResponse
-	(*PinnedMessage)(nil),                // 178: stentor.v1.PinnedMessage
-	(*InboxRequest)(nil),                 // 179: stentor.v1.InboxRequest
-	(*InboxResponse)(nil),                // 180: stentor.v1.InboxResponse
-	(*InboxEntry)(nil),                   // 181: stentor.v1.InboxEntry
-	(*CountUnreadRequest)(nil),           // 182: stentor.v1.CountUnreadRequest
-	(*UnreadTotal)(nil),                  // 183: stentor.v1.UnreadTotal
-	(*DeleteConversationRequest)(nil),    // 184: stentor.v1.DeleteConversationRequest
-	(*DeleteConversationResponse)(nil),   // 185: stentor.v1.DeleteConversationResponse
-	(*ClearRequest)(nil),                 // 186: stentor.v1.ClearRequest
-	(*ClearResponse)(nil),                // 187: stentor.v1.ClearResponse
-	(*DeleteForMeRequest)(nil),           // 188: stentor.v1.DeleteForMeRequest
-	(*DeleteForMeResponse)(nil),          // 189: stentor.v1.DeleteForMeResponse
-	(*SignalResponse)(nil),               // 190: stentor.v1.SignalResponse
-	(*SendBatchRequest)(nil),             // 191: stentor.v1.SendBatchRequest
-	(*BatchSend)(nil),                    // 192: stentor.v1.BatchSend
-	(*DeleteBatchRequest)(nil),           // 193: stentor.v1.DeleteBatchRequest
-	(*BatchDelete)(nil),                  // 194: stentor.v1.BatchDelete
-	(*ChangeParticipantsRequest)(nil),    // 195: stentor.v1.ChangeParticipantsRequest
-	(*ParticipantChange)(nil),            // 196: stentor.v1.ParticipantChange
-	(*BatchResponse)(nil),                // 197: stentor.v1.BatchResponse
-	(*BatchResult)(nil),                  // 198: stentor.v1.BatchResult
-	(*ListPublicRequest)(nil),            // 199: stentor.v1.ListPublicRequest
-	(*ListPublicResponse)(nil),           // 200: stentor.v1.ListPublicResponse
-	(*PublicConversation)(nil),           // 201: stentor.v1.PublicConversation
-	(*SearchUsersRequest)(nil),           // 202: stentor.v1.SearchUsersRequest
-	(*SearchUsersResponse)(nil),          // 203: stentor.v1.SearchUsersResponse
-	(*FoundUser)(nil),                    // 204: stentor.v1.FoundUser
-	(*WatchProfilesRequest)(nil),         // 205: stentor.v1.WatchProfilesRequest
-	(*WatchProfilesResponse)(nil),        // 206: stentor.v1.WatchProfilesResponse
-	(*SetUserAvatarRequest)(nil),         // 207: stentor.v1.SetUserAvatarRequest
-	(*SetConversationAvatarRequest)(nil), // 208: stentor.v1.SetConversationAvatarRequest
-	(*SetAvatarResponse)(nil),            // 209: stentor.v1.SetAvatarResponse
-	(*GetUserAvatarRequest)(nil),         // 210: stentor.v1.GetUserAvatarRequest
-	(*GetConversationAvatarRequest)(nil), // 211: stentor.v1.GetConversationAvatarRequest
-	(*Avatar)(nil),                       // 212: stentor.v1.Avatar
-	(*SignOutRequest)(nil),               // 213: stentor.v1.SignOutRequest
-	(*SignOutResponse)(nil),              // 214: stentor.v1.SignOutResponse
-	(*CreateSignInCodeRequest)(nil),      // 215: stentor.v1.CreateSignInCodeRequest
-	(*CreateSignInCodeResponse)(nil),     // 216: stentor.v1.CreateSignInCodeResponse
-	(*RedeemSignInCodeRequest)(nil),      // 217: stentor.v1.RedeemSignInCodeRequest
-	(*RedeemSignInCodeResponse)(nil),     // 218: stentor.v1.RedeemSignInCodeResponse
-	(*File)(nil),                         // 219: stentor.v1.File
-	(*FileKey)(nil),                      // 220: stentor.v1.FileKey
-	(*GetFilesRequest)(nil),              // 221: stentor.v1.GetFilesRequest
-	(*GetFilesResponse)(nil),             // 222: stentor.v1.GetFilesResponse
-	(*ListFilesRequest)(nil),             // 223: stentor.v1.ListFilesRequest
-	(*ListFilesResponse)(nil),            // 224: stentor.v1.ListFilesResponse
-	(*CopyFileRequest)(nil),              // 225: stentor.v1.CopyFileRequest
-	(*FeedEntry)(nil),                    // 226: stentor.v1.FeedEntry
-	(*GroupTokenRequest)(nil),            // 227: stentor.v1.GroupTokenRequest
-	(*GroupTokenResponse)(nil),           // 228: stentor.v1.GroupTokenResponse
-	(*ListGroupsRequest)(nil),            // 229: stentor.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),           // 230: stentor.v1.ListGroupsResponse
-	(*ConsumerStatus)(nil),               // 231: stentor.v1.ConsumerStatus
-	(*ResetGroupRequest)(nil),            // 232: stentor.v1.ResetGroupRequest
-	(*ResetGroupResponse)(nil),           // 233: stentor.v1.ResetGroupResponse
-	(*DeleteGroupRequest)(nil),           // 234: stentor.v1.DeleteGroupRequest
-	(*DeleteGroupResponse)(nil),          // 235: stentor.v1.DeleteGroupResponse
-	(*PullRequest)(nil),                  // 236: stentor.v1.PullRequest
-	(*PullResponse)(nil),                 // 237: stentor.v1.PullResponse
-	(*AckRequest)(nil),                   // 238: stentor.v1.AckRequest
-	(*AckResponse)(nil),                  // 239: stentor.v1.AckResponse
-	(*DeliveryFilter)(nil),               // 240: stentor.v1.DeliveryFilter
-	(*WebhookSettings)(nil),              // 241: stentor.v1.WebhookSettings
-	(*Webhook)(nil),                      // 242: stentor.v1.Webhook
-	(*DeliveryStatus)(nil),               // 243: stentor.v1.DeliveryStatus
-	(*CreateWebhookRequest)(nil),         // 244: stentor.v1.CreateWebhookRequest
-	(*WebhookWithSecret)(nil),            // 245: stentor.v1.WebhookWithSecret
-	(*ListWebhooksRequest)(nil),          // 246: stentor.v1.ListWebhooksRequest
-	(*ListWebhooksResponse)(nil),         // 247: stentor.v1.ListWebhooksResponse
-	(*UpdateWebhookRequest)(nil),         // 248: stentor.v1.UpdateWebhookRequest
-	(*RemoveWebhookRequest)(nil),         // 249: stentor.v1.RemoveWebhookRequest
-	(*RemoveWebhookResponse)(nil),        // 250: stentor.v1.RemoveWebhookResponse
-	(*RotateWebhookSecretRequest)(nil),   // 251: stentor.v1.RotateWebhookSecretRequest
-	(*TestWebhookRequest)(nil),           // 252: stentor.v1.TestWebhookRequest
-	(*TestWebhookResponse)(nil),          // 253: stentor.v1.TestWebhookResponse
-	(*DeadLetter)(nil),                   // 254: stentor.v1.DeadLetter
-	(*ListDeadLettersRequest)(nil),       // 255: stentor.v1.ListDeadLettersRequest
-	(*ListDeadLettersResponse)(nil),      // 256: stentor.v1.ListDeadLettersResponse
-	(*ResolveDeadLettersRequest)(nil),    // 257: stentor.v1.ResolveDeadLettersRequest
-	(*ResolveDeadLettersResponse)(nil),   // 258: stentor.v1.ResolveDeadLettersResponse
-	(*KafkaSink)(nil),                    // 259: stentor.v1.KafkaSink
-	(*GetKafkaSinkRequest)(nil),          // 260: stentor.v1.GetKafkaSinkRequest
-	(*GetKafkaSinkResponse)(nil),         // 261: stentor.v1.GetKafkaSinkResponse
-	(*SetKafkaSinkRequest)(nil),          // 262: stentor.v1.SetKafkaSinkRequest
-	(*SetKafkaSinkResponse)(nil),         // 263: stentor.v1.SetKafkaSinkResponse
-	(*PushToken)(nil),                    // 264: stentor.v1.PushToken
-	(*PushPreferences)(nil),              // 265: stentor.v1.PushPreferences
-	(*QuietHours)(nil),                   // 266: stentor.v1.QuietHours
-	(*PushSettings)(nil),                 // 267: stentor.v1.PushSettings
-	(*PushDevice)(nil),                   // 268: stentor.v1.PushDevice
-	(*GetPushKeyRequest)(nil),            // 269: stentor.v1.GetPushKeyRequest
-	(*GetPushKeyResponse)(nil),           // 270: stentor.v1.GetPushKeyResponse
-	(*RegisterPushRequest)(nil),          // 271: stentor.v1.RegisterPushRequest
-	(*UnregisterPushRequest)(nil),        // 272: stentor.v1.UnregisterPushRequest
-	(*GetPushSettingsRequest)(nil),       // 273: stentor.v1.GetPushSettingsRequest
-	(*SetPushPreferencesRequest)(nil),    // 274: stentor.v1.SetPushPreferencesRequest
-	(*ExplainPushRequest)(nil),           // 275: stentor.v1.ExplainPushRequest
-	(*ExplainPushResponse)(nil),          // 276: stentor.v1.ExplainPushResponse
-	(*PushDecision)(nil),                 // 277: stentor.v1.PushDecision
-	(*PushAttempt)(nil),                  // 278: stentor.v1.PushAttempt
-	(*TestPushRequest)(nil),              // 279: stentor.v1.TestPushRequest
-	(*TestPushResponse)(nil),             // 280: stentor.v1.TestPushResponse
-	(*PushPayload)(nil),                  // 281: stentor.v1.PushPayload
-	(*GetPushDeliveryRequest)(nil),       // 282: stentor.v1.GetPushDeliveryRequest
-	(*SetPushDeliveryRequest)(nil),       // 283: stentor.v1.SetPushDeliveryRequest
-	(*PushDelivery)(nil),                 // 284: stentor.v1.PushDelivery
-	(*GetPushProvidersRequest)(nil),      // 285: stentor.v1.GetPushProvidersRequest
-	(*SetPushProvidersRequest)(nil),      // 286: stentor.v1.SetPushProvidersRequest
-	(*PushTexts)(nil),                    // 287: stentor.v1.PushTexts
-	(*SetVapid)(nil),                     // 288: stentor.v1.SetVapid
-	(*SetApns)(nil),                      // 289: stentor.v1.SetApns
-	(*SetFcm)(nil),                       // 290: stentor.v1.SetFcm
-	(*PushProviders)(nil),                // 291: stentor.v1.PushProviders
-	(*WebPushProvider)(nil),              // 292: stentor.v1.WebPushProvider
-	(*ApnsProvider)(nil),                 // 293: stentor.v1.ApnsProvider
-	(*FcmProvider)(nil),                  // 294: stentor.v1.FcmProvider
-	(*SearchRequest)(nil),                // 295: stentor.v1.SearchRequest
-	(*SearchResponse)(nil),               // 296: stentor.v1.SearchResponse
-	(*SearchHit)(nil),                    // 297: stentor.v1.SearchHit
-	(*Highlight)(nil),                    // 298: stentor.v1.Highlight
-	(*GetSearchStatusRequest)(nil),       // 299: stentor.v1.GetSearchStatusRequest
-	(*SearchStatus)(nil),                 // 300: stentor.v1.SearchStatus
-	(*ChangeSearchRequest)(nil),          // 301: stentor.v1.ChangeSearchRequest
-	(*SearchLanguages)(nil),              // 302: stentor.v1.SearchLanguages
-	(*ChangeSearchResponse)(nil),         // 303: stentor.v1.ChangeSearchResponse
-	(*GetContentChecksRequest)(nil),      // 304: stentor.v1.GetContentChecksRequest
-	(*ContentChecks)(nil),                // 305: stentor.v1.ContentChecks
-	(*WordFilter)(nil),                   // 306: stentor.v1.WordFilter
-	(*PutWordFilterRequest)(nil),         // 307: stentor.v1.PutWordFilterRequest
-	(*SendHook)(nil),                     // 308: stentor.v1.SendHook
-	(*SetSendHookRequest)(nil),           // 309: stentor.v1.SetSendHookRequest
-	(*SetSendHookResponse)(nil),          // 310: stentor.v1.SetSendHookResponse
-	(*ReportRequest)(nil),                // 311: stentor.v1.ReportRequest
-	(*ReportResponse)(nil),               // 312: stentor.v1.ReportResponse
-	(*Complaint)(nil),                    // 313: stentor.v1.Complaint
-	(*Resolution)(nil),                   // 314: stentor.v1.Resolution
-	(*Report)(nil),                       // 315: stentor.v1.Report
-	(*ListReportsRequest)(nil),           // 316: stentor.v1.ListReportsRequest
-	(*ListReportsResponse)(nil),          // 317: stentor.v1.ListReportsResponse
-	(*CountReportsRequest)(nil),          // 318: stentor.v1.CountReportsRequest
-	(*CountReportsResponse)(nil),         // 319: stentor.v1.CountReportsResponse
-	(*GetReportRequest)(nil),             // 320: stentor.v1.GetReportRequest
-	(*GetReportResponse)(nil),            // 321: stentor.v1.GetReportResponse
-	(*ResolveReportRequest)(nil),         // 322: stentor.v1.ResolveReportRequest
-	(*AuditRecord)(nil),                  // 323: stentor.v1.AuditRecord
-	(*ListAuditRecordsRequest)(nil),      // 324: stentor.v1.ListAuditRecordsRequest
-	(*ListAuditRecordsResponse)(nil),     // 325: stentor.v1.ListAuditRecordsResponse
-	(*SetAuditRetentionRequest)(nil),     // 326: stentor.v1.SetAuditRetentionRequest
-	(*SetAuditRetentionResponse)(nil),    // 327: stentor.v1.SetAuditRetentionResponse
-	(*CallState)(nil),                    // 328: stentor.v1.CallState
-	(*CallDevice)(nil),                   // 329: stentor.v1.CallDevice
-	(*StartCallRequest)(nil),             // 330: stentor.v1.StartCallRequest
-	(*JoinCallRequest)(nil),              // 331: stentor.v1.JoinCallRequest
-	(*JoinCallResponse)(nil),             // 332: stentor.v1.JoinCallResponse
-	(*IceServer)(nil),                    // 333: stentor.v1.IceServer
-	(*LiveKitAccess)(nil),                // 334: stentor.v1.LiveKitAccess
-	(*DeclineCallRequest)(nil),           // 335: stentor.v1.DeclineCallRequest
-	(*LeaveCallRequest)(nil),             // 336: stentor.v1.LeaveCallRequest
-	(*EndCallRequest)(nil),               // 337: stentor.v1.EndCallRequest
-	(*RenewCallRequest)(nil),             // 338: stentor.v1.RenewCallRequest
-	(*GetCallRequest)(nil),               // 339: stentor.v1.GetCallRequest
-	(*CallResponse)(nil),                 // 340: stentor.v1.CallResponse
-	(*EnableEncryptionRequest)(nil),      // 341: stentor.v1.EnableEncryptionRequest
-	(*CommitRequest)(nil),                // 342: stentor.v1.CommitRequest
-	(*CommitResponse)(nil),               // 343: stentor.v1.CommitResponse
-	(*AnnotateRequest)(nil),              // 344: stentor.v1.AnnotateRequest
-	(*GetGroupRequest)(nil),              // 345: stentor.v1.GetGroupRequest
-	(*GetGroupResponse)(nil),             // 346: stentor.v1.GetGroupResponse
-	(*WelcomeRequest)(nil),               // 347: stentor.v1.WelcomeRequest
-	(*GetWelcomeResponse)(nil),           // 348: stentor.v1.GetWelcomeResponse
-	(*ConfirmWelcomeResponse)(nil),       // 349: stentor.v1.ConfirmWelcomeResponse
-	(*ListGroupKeysRequest)(nil),         // 350: stentor.v1.ListGroupKeysRequest
-	(*ListGroupKeysResponse)(nil),        // 351: stentor.v1.ListGroupKeysResponse
-	(*UserKeys)(nil),                     // 352: stentor.v1.UserKeys
-	(*DeviceKey)(nil),                    // 353: stentor.v1.DeviceKey
-	(*ClaimKeyPackagesRequest)(nil),      // 354: stentor.v1.ClaimKeyPackagesRequest
-	(*ClaimKeyPackagesResponse)(nil),     // 355: stentor.v1.ClaimKeyPackagesResponse
-	(*DeviceKeyPackage)(nil),             // 356: stentor.v1.DeviceKeyPackage
-	(*GetKeysRequest)(nil),               // 357: stentor.v1.GetKeysRequest
-	(*GetKeysResponse)(nil),              // 358: stentor.v1.GetKeysResponse
-	(*PublishKeysRequest)(nil),           // 359: stentor.v1.PublishKeysRequest
-	(*PublishKeysResponse)(nil),          // 360: stentor.v1.PublishKeysResponse
-	(*ShareSecretsRequest)(nil),          // 361: stentor.v1.ShareSecretsRequest
-	(*ShareSecretsResponse)(nil),         // 362: stentor.v1.ShareSecretsResponse
-	(*PutArchivePartRequest)(nil),        // 363: stentor.v1.PutArchivePartRequest
-	(*PutArchivePartResponse)(nil),       // 364: stentor.v1.PutArchivePartResponse
-	(*ListArchivePartsRequest)(nil),      // 365: stentor.v1.ListArchivePartsRequest
-	(*ListArchivePartsResponse)(nil),     // 366: stentor.v1.ListArchivePartsResponse
-	(*ArchivePart)(nil),                  // 367: stentor.v1.ArchivePart
-	(*GetArchivePartRequest)(nil),        // 368: stentor.v1.GetArchivePartRequest
-	(*GetArchivePartResponse)(nil),       // 369: stentor.v1.GetArchivePartResponse
-	(*ListExpiredCommitsRequest)(nil),    // 370: stentor.v1.ListExpiredCommitsRequest
-	(*ListExpiredCommitsResponse)(nil),   // 371: stentor.v1.ListExpiredCommitsResponse
-	(*ExpiredCommit)(nil),                // 372: stentor.v1.ExpiredCommit
-	(*GetDeletionRequest)(nil),           // 373: stentor.v1.GetDeletionRequest
-	(*GetDeletionResponse)(nil),          // 374: stentor.v1.GetDeletionResponse
-	(*ReportMissingRequest)(nil),         // 375: stentor.v1.ReportMissingRequest
-	(*ReportMissingResponse)(nil),        // 376: stentor.v1.ReportMissingResponse
-	(*AskResendRequest)(nil),             // 377: stentor.v1.AskResendRequest
-	(*WantedEvents)(nil),                 // 378: stentor.v1.WantedEvents
-	(*AskResendResponse)(nil),            // 379: stentor.v1.AskResendResponse
-	(*ListResendNoticesRequest)(nil),     // 380: stentor.v1.ListResendNoticesRequest
-	(*ListResendNoticesResponse)(nil),    // 381: stentor.v1.ListResendNoticesResponse
-	(*ListResendRequestsRequest)(nil),    // 382: stentor.v1.ListResendRequestsRequest
-	(*ListResendRequestsResponse)(nil),   // 383: stentor.v1.ListResendRequestsResponse
-	(*ResendRequest)(nil),                // 384: stentor.v1.ResendRequest
-	(*PutCopiesRequest)(nil),             // 385: stentor.v1.PutCopiesRequest
-	(*EventCopy)(nil),                    // 386: stentor.v1.EventCopy
-	(*PutCopiesResponse)(nil),            // 387: stentor.v1.PutCopiesResponse
-	(*GetCopiesRequest)(nil),             // 388: stentor.v1.GetCopiesRequest
-	(*GetCopiesResponse)(nil),            // 389: stentor.v1.GetCopiesResponse
-	(*CopyBatch)(nil),                    // 390: stentor.v1.CopyBatch
-	(*Bot)(nil),                          // 391: stentor.v1.Bot
-	(*CreateBotRequest)(nil),             // 392: stentor.v1.CreateBotRequest
-	(*BotWithToken)(nil),                 // 393: stentor.v1.BotWithToken
-	(*ListBotsRequest)(nil),              // 394: stentor.v1.ListBotsRequest
-	(*ListBotsResponse)(nil),             // 395: stentor.v1.ListBotsResponse
-	(*UpdateBotRequest)(nil),             // 396: stentor.v1.UpdateBotRequest
-	(*ReplaceBotTokenRequest)(nil),       // 397: stentor.v1.ReplaceBotTokenRequest
-	(*RemoveBotRequest)(nil),             // 398: stentor.v1.RemoveBotRequest
-	(*RemoveBotResponse)(nil),            // 399: stentor.v1.RemoveBotResponse
-	(*GetBotAddressRequest)(nil),         // 400: stentor.v1.GetBotAddressRequest
-	(*BotAddress)(nil),                   // 401: stentor.v1.BotAddress
-	(*BotInbox)(nil),                     // 402: stentor.v1.BotInbox
-	(*BotCommand)(nil),                   // 403: stentor.v1.BotCommand
-	(*ListConversationBotsRequest)(nil),  // 404: stentor.v1.ListConversationBotsRequest
-	(*ListConversationBotsResponse)(nil), // 405: stentor.v1.ListConversationBotsResponse
-	(*ConversationBot)(nil),              // 406: stentor.v1.ConversationBot
-	(*PressButtonRequest)(nil),           // 407: stentor.v1.PressButtonRequest
-	(*InvokeRequest)(nil),                // 408: stentor.v1.InvokeRequest
-	(*QueuedUpdate)(nil),                 // 409: stentor.v1.QueuedUpdate
-	(*LaunchMiniAppRequest)(nil),         // 410: stentor.v1.LaunchMiniAppRequest
-	(*LaunchMiniAppResponse)(nil),        // 411: stentor.v1.LaunchMiniAppResponse
-	(*MiniAppResultRequest)(nil),         // 412: stentor.v1.MiniAppResultRequest
-	(*GetMeRequest)(nil),                 // 413: stentor.v1.GetMeRequest
-	(*GetMeResponse)(nil),                // 414: stentor.v1.GetMeResponse
-	(*GetUpdatesRequest)(nil),            // 415: stentor.v1.GetUpdatesRequest
-	(*GetUpdatesResponse)(nil),           // 416: stentor.v1.GetUpdatesResponse
-	(*BotUpdate)(nil),                    // 417: stentor.v1.BotUpdate
-	(*SetCommandsRequest)(nil),           // 418: stentor.v1.SetCommandsRequest
-	(*SetCommandsResponse)(nil),          // 419: stentor.v1.SetCommandsResponse
-	(*SetBotWebhookRequest)(nil),         // 420: stentor.v1.SetBotWebhookRequest
-	(*AllowedUpdates)(nil),               // 421: stentor.v1.AllowedUpdates
-	(*SetBotWebhookResponse)(nil),        // 422: stentor.v1.SetBotWebhookResponse
-	(*BotAnswerRequest)(nil),             // 423: stentor.v1.BotAnswerRequest
-	(*BotAnswerResponse)(nil),            // 424: stentor.v1.BotAnswerResponse
-	(*StreamTextRequest)(nil),            // 425: stentor.v1.StreamTextRequest
-	(*StreamTextResponse)(nil),           // 426: stentor.v1.StreamTextResponse
-	(*ResolveNumberRequest)(nil),         // 427: stentor.v1.ResolveNumberRequest
-	(*ResolveNumberResponse)(nil),        // 428: stentor.v1.ResolveNumberResponse
-	(*GetCardsRequest)(nil),              // 429: stentor.v1.GetCardsRequest
-	(*GetCardsResponse)(nil),             // 430: stentor.v1.GetCardsResponse
-	(*CardState)(nil),                    // 431: stentor.v1.CardState
-	(*TaskState)(nil),                    // 432: stentor.v1.TaskState
-	(*Attendee)(nil),                     // 433: stentor.v1.Attendee
-	(*ChangeTaskRequest)(nil),            // 434: stentor.v1.ChangeTaskRequest
-	(*RespondRequest)(nil),               // 435: stentor.v1.RespondRequest
-	(*GetCalendarFileRequest)(nil),       // 436: stentor.v1.GetCalendarFileRequest
-	(*CalendarFile)(nil),                 // 437: stentor.v1.CalendarFile
-	(*Payment)(nil),                      // 438: stentor.v1.Payment
-	(*CheckoutRequest)(nil),              // 439: stentor.v1.CheckoutRequest
-	(*CheckoutResponse)(nil),             // 440: stentor.v1.CheckoutResponse
-	(*ConfirmCheckoutRequest)(nil),       // 441: stentor.v1.ConfirmCheckoutRequest
-	(*ListPaymentsRequest)(nil),          // 442: stentor.v1.ListPaymentsRequest
-	(*ListPaymentsResponse)(nil),         // 443: stentor.v1.ListPaymentsResponse
-	(*SetPaymentProviderRequest)(nil),    // 444: stentor.v1.SetPaymentProviderRequest
-	(*GetPaymentProviderRequest)(nil),    // 445: stentor.v1.GetPaymentProviderRequest
-	(*PaymentProvider)(nil),              // 446: stentor.v1.PaymentProvider
-	nil,                                  // 447: stentor.v1.Policy.DevicesPerKindEntry
-	nil,                                  // 448: stentor.v1.SetPushProvidersRequest.TranslationsEntry
-	nil,                                  // 449: stentor.v1.PushTexts.TextsEntry
-	nil,                                  // 450: stentor.v1.PushProviders.TranslationsEntry
-	nil,                                  // 451: stentor.v1.ListBotsResponse.InboxesEntry
-	nil,                                  // 452: stentor.v1.BotUpdate.NamesEntry
-	(*Sent)(nil),                         // 453: stentor.v1.Sent
-	(*SendRefused)(nil),                  // 454: stentor.v1.SendRefused
-	(*Cursor)(nil),                       // 455: stentor.v1.Cursor
-	(*Event)(nil),                        // 456: stentor.v1.Event
-	(*Refusal)(nil),                      // 457: stentor.v1.Refusal
-	(*ContactsChanged)(nil),              // 458: stentor.v1.ContactsChanged
-	(*ConversationView)(nil),             // 459: stentor.v1.ConversationView
-	(*ReceivedPosition)(nil),             // 460: stentor.v1.ReceivedPosition
-	(*Signaled)(nil),                     // 461: stentor.v1.Signaled
-	(*StreamsDelayed)(nil),               // 462: stentor.v1.StreamsDelayed
-	(*Conversation)(nil),                 // 463: stentor.v1.Conversation
-	(EncryptionMode)(0),                  // 464: stentor.v1.EncryptionMode
-	(Role)(0),                            // 465: stentor.v1.Role
-	(*Profile)(nil),                      // 466: stentor.v1.Profile
-	(*Send)(nil),                         // 467: stentor.v1.Send
-	(ConversationKind)(0),                // 468: stentor.v1.ConversationKind
-	(*UserProfile)(nil),                  // 469: stentor.v1.UserProfile
-	(FileKind)(0),                        // 470: stentor.v1.FileKind
-	(PushLevel)(0),                       // 471: stentor.v1.PushLevel
-	(*CommitEvent)(nil),                  // 472: stentor.v1.CommitEvent
-	(*SeqRange)(nil),                     // 473: stentor.v1.SeqRange
-	(Attendance)(0),                      // 474: stentor.v1.Attendance
-	(PaymentStatus)(0),                   // 475: stentor.v1.PaymentStatus
-	(*descriptorpb.MethodOptions)(nil),   // 476: google.protobuf.MethodOptions
-	(*CreateRequest)(nil),                // 477: stentor.v1.CreateRequest
-	(*ParticipantRequest)(nil),           // 478: stentor.v1.ParticipantRequest
-	(*ShowRequest)(nil),                  // 479: stentor.v1.ShowRequest
-	(*ListRequest)(nil),                  // 480: stentor.v1.ListRequest
-	(*ListParticipantsRequest)(nil),      // 481: stentor.v1.ListParticipantsRequest
-	(*UpdateRequest)(nil),                // 482: stentor.v1.UpdateRequest
-	(*SetPermissionsRequest)(nil),        // 483: stentor.v1.SetPermissionsRequest
-	(*RestrictRequest)(nil),              // 484: stentor.v1.RestrictRequest
-	(*ListBansRequest)(nil),              // 485: stentor.v1.ListBansRequest
-	(*CreateLinkRequest)(nil),            // 486: stentor.v1.CreateLinkRequest
-	(*ListLinksRequest)(nil),             // 487: stentor.v1.ListLinksRequest
-	(*RevokeLinkRequest)(nil),            // 488: stentor.v1.RevokeLinkRequest
-	(*JoinRequest)(nil),                  // 489: stentor.v1.JoinRequest
-	(*ListApplicantsRequest)(nil),        // 490: stentor.v1.ListApplicantsRequest
-	(*AnswerApplicantRequest)(nil),       // 491: stentor.v1.AnswerApplicantRequest
-	(*ExplainRequest)(nil),               // 492: stentor.v1.ExplainRequest
-	(*ReactRequest)(nil),                 // 493: stentor.v1.ReactRequest
-	(*EditRequest)(nil),                  // 494: stentor.v1.EditRequest
-	(*DeleteRequest)(nil),                // 495: stentor.v1.DeleteRequest
-	(*Signal)(nil),                       // 496: stentor.v1.Signal
-	(*PinRequest)(nil),                   // 497: stentor.v1.PinRequest
-	(*VoteRequest)(nil),                  // 498: stentor.v1.VoteRequest
-	(*EndPollRequest)(nil),               // 499: stentor.v1.EndPollRequest
-	(*ScheduleRequest)(nil),              // 500: stentor.v1.ScheduleRequest
-	(*UnscheduleRequest)(nil),            // 501: stentor.v1.UnscheduleRequest
-	(*ListScheduledRequest)(nil),         // 502: stentor.v1.ListScheduledRequest
-	(*HistoryRequest)(nil),               // 503: stentor.v1.HistoryRequest
-	(*ReadThreadRequest)(nil),            // 504: stentor.v1.ReadThreadRequest
-	(*CountReceiptsRequest)(nil),         // 505: stentor.v1.CountReceiptsRequest
-	(*SendStateRequest)(nil),             // 506: stentor.v1.SendStateRequest
-	(*MoveCursors)(nil),                  // 507: stentor.v1.MoveCursors
-	(*UpdateProfileRequest)(nil),         // 508: stentor.v1.UpdateProfileRequest
-	(*GetProfilesRequest)(nil),           // 509: stentor.v1.GetProfilesRequest
-	(*SetViewRequest)(nil),               // 510: stentor.v1.SetViewRequest
-	(*BlockRequest)(nil),                 // 511: stentor.v1.BlockRequest
-	(*ListBlockedRequest)(nil),           // 512: stentor.v1.ListBlockedRequest
-	(*GetPresenceRequest)(nil),           // 513: stentor.v1.GetPresenceRequest
-	(*SetPresenceRequest)(nil),           // 514: stentor.v1.SetPresenceRequest
-	(*CreateResponse)(nil),               // 515: stentor.v1.CreateResponse
-	(*ParticipantResponse)(nil),          // 516: stentor.v1.ParticipantResponse
-	(*ListResponse)(nil),                 // 517: stentor.v1.ListResponse
-	(*ListParticipantsResponse)(nil),     // 518: stentor.v1.ListParticipantsResponse
-	(*UpdateResponse)(nil),               // 519: stentor.v1.UpdateResponse
-	(*ListBansResponse)(nil),             // 520: stentor.v1.ListBansResponse
-	(*CreateLinkResponse)(nil),           // 521: stentor.v1.CreateLinkResponse
-	(*ListLinksResponse)(nil),            // 522: stentor.v1.ListLinksResponse
-	(*JoinResponse)(nil),                 // 523: stentor.v1.JoinResponse
-	(*ListApplicantsResponse)(nil),       // 524: stentor.v1.ListApplicantsResponse
-	(*ExplainResponse)(nil),              // 525: stentor.v1.ExplainResponse
-	(*RelateResponse)(nil),               // 526: stentor.v1.RelateResponse
-	(*ScheduleResponse)(nil),             // 527: stentor.v1.ScheduleResponse
-	(*UnscheduleResponse)(nil),           // 528: stentor.v1.UnscheduleResponse
-	(*ListScheduledResponse)(nil),        // 529: stentor.v1.ListScheduledResponse
-	(*HistoryResponse)(nil),              // 530: stentor.v1.HistoryResponse
-	(*ReadThreadResponse)(nil),           // 531: stentor.v1.ReadThreadResponse
-	(*CountReceiptsResponse)(nil),        // 532: stentor.v1.CountReceiptsResponse
-	(*SendStateResponse)(nil),            // 533: stentor.v1.SendStateResponse
-	(*CursorsMoved)(nil),                 // 534: stentor.v1.CursorsMoved
-	(*UpdateProfileResponse)(nil),        // 535: stentor.v1.UpdateProfileResponse
-	(*GetProfilesResponse)(nil),          // 536: stentor.v1.GetProfilesResponse
-	(*SetViewResponse)(nil),              // 537: stentor.v1.SetViewResponse
-	(*BlockResponse)(nil),                // 538: stentor.v1.BlockResponse
-	(*ListBlockedResponse)(nil),          // 539: stentor.v1.ListBlockedResponse
-	(*GetPresenceResponse)(nil),          // 540: stentor.v1.GetPresenceResponse
-	(*SetPresenceResponse)(nil),          // 541: stentor.v1.SetPresenceResponse
+	(*Regions)(nil),                      // 92: stentor.v1.Regions
+	(*SetRegionsRequest)(nil),            // 93: stentor.v1.SetRegionsRequest
+	(*RegionList)(nil),                   // 94: stentor.v1.RegionList
+	(*SetRegionsResponse)(nil),           // 95: stentor.v1.SetRegionsResponse
+	(*RescueRequest)(nil),                // 96: stentor.v1.RescueRequest
+	(*RescueResponse)(nil),               // 97: stentor.v1.RescueResponse
+	(*RescuedShard)(nil),                 // 98: stentor.v1.RescuedShard
+	(*RotateGossipKeyRequest)(nil),       // 99: stentor.v1.RotateGossipKeyRequest
+	(*RotateGossipKeyResponse)(nil),      // 100: stentor.v1.RotateGossipKeyResponse
+	(*UpgradeRequest)(nil),               // 101: stentor.v1.UpgradeRequest
+	(*UpgradeResponse)(nil),              // 102: stentor.v1.UpgradeResponse
+	(*UpgradeNode)(nil),                  // 103: stentor.v1.UpgradeNode
+	(*ListAppsRequest)(nil),              // 104: stentor.v1.ListAppsRequest
+	(*ListAppsResponse)(nil),             // 105: stentor.v1.ListAppsResponse
+	(*PutAppRequest)(nil),                // 106: stentor.v1.PutAppRequest
+	(*PutAppResponse)(nil),               // 107: stentor.v1.PutAppResponse
+	(*FreezeAppRequest)(nil),             // 108: stentor.v1.FreezeAppRequest
+	(*FreezeAppResponse)(nil),            // 109: stentor.v1.FreezeAppResponse
+	(*RemoveAppRequest)(nil),             // 110: stentor.v1.RemoveAppRequest
+	(*RemoveAppResponse)(nil),            // 111: stentor.v1.RemoveAppResponse
+	(*RevokeRequest)(nil),                // 112: stentor.v1.RevokeRequest
+	(*RevokeResponse)(nil),               // 113: stentor.v1.RevokeResponse
+	(*App)(nil),                          // 114: stentor.v1.App
+	(*SigningKey)(nil),                   // 115: stentor.v1.SigningKey
+	(*StatusRequest)(nil),                // 116: stentor.v1.StatusRequest
+	(*NodeStatus)(nil),                   // 117: stentor.v1.NodeStatus
+	(*DiskStatus)(nil),                   // 118: stentor.v1.DiskStatus
+	(*ShardStatus)(nil),                  // 119: stentor.v1.ShardStatus
+	(*ReplicaStatus)(nil),                // 120: stentor.v1.ReplicaStatus
+	(*StatusResponse)(nil),               // 121: stentor.v1.StatusResponse
+	(*NodeFault)(nil),                    // 122: stentor.v1.NodeFault
+	(*CordonRequest)(nil),                // 123: stentor.v1.CordonRequest
+	(*CordonResponse)(nil),               // 124: stentor.v1.CordonResponse
+	(*ShardsRequest)(nil),                // 125: stentor.v1.ShardsRequest
+	(*ShardsResponse)(nil),               // 126: stentor.v1.ShardsResponse
+	(*TransferLeaderRequest)(nil),        // 127: stentor.v1.TransferLeaderRequest
+	(*TransferLeaderResponse)(nil),       // 128: stentor.v1.TransferLeaderResponse
+	(*VerifyLocalRequest)(nil),           // 129: stentor.v1.VerifyLocalRequest
+	(*ScrubRequest)(nil),                 // 130: stentor.v1.ScrubRequest
+	(*ScrubResponse)(nil),                // 131: stentor.v1.ScrubResponse
+	(*ScrubBacklog)(nil),                 // 132: stentor.v1.ScrubBacklog
+	(*ShardPosition)(nil),                // 133: stentor.v1.ShardPosition
+	(*ReplicaReport)(nil),                // 134: stentor.v1.ReplicaReport
+	(*Problem)(nil),                      // 135: stentor.v1.Problem
+	(*VerifyLocalResponse)(nil),          // 136: stentor.v1.VerifyLocalResponse
+	(*GetAppConfigRequest)(nil),          // 137: stentor.v1.GetAppConfigRequest
+	(*SetAppConfigRequest)(nil),          // 138: stentor.v1.SetAppConfigRequest
+	(*AppConfig)(nil),                    // 139: stentor.v1.AppConfig
+	(*EncryptionPolicy)(nil),             // 140: stentor.v1.EncryptionPolicy
+	(*Policy)(nil),                       // 141: stentor.v1.Policy
+	(*TokenRules)(nil),                   // 142: stentor.v1.TokenRules
+	(*AppLimits)(nil),                    // 143: stentor.v1.AppLimits
+	(*Safeguards)(nil),                   // 144: stentor.v1.Safeguards
+	(*GetSafeguardsRequest)(nil),         // 145: stentor.v1.GetSafeguardsRequest
+	(*SetSafeguardsRequest)(nil),         // 146: stentor.v1.SetSafeguardsRequest
+	(*SuspendUserRequest)(nil),           // 147: stentor.v1.SuspendUserRequest
+	(*SuspendUserResponse)(nil),          // 148: stentor.v1.SuspendUserResponse
+	(*Suspension)(nil),                   // 149: stentor.v1.Suspension
+	(*ListSuspensionsRequest)(nil),       // 150: stentor.v1.ListSuspensionsRequest
+	(*ListSuspensionsResponse)(nil),      // 151: stentor.v1.ListSuspensionsResponse
+	(*ListUsersRequest)(nil),             // 152: stentor.v1.ListUsersRequest
+	(*ListUsersResponse)(nil),            // 153: stentor.v1.ListUsersResponse
+	(*ListedUser)(nil),                   // 154: stentor.v1.ListedUser
+	(*GetHoldRequest)(nil),               // 155: stentor.v1.GetHoldRequest
+	(*GetHoldResponse)(nil),              // 156: stentor.v1.GetHoldResponse
+	(*Rates)(nil),                        // 157: stentor.v1.Rates
+	(*RateLimit)(nil),                    // 158: stentor.v1.RateLimit
+	(*GetAppUsageRequest)(nil),           // 159: stentor.v1.GetAppUsageRequest
+	(*AppUsage)(nil),                     // 160: stentor.v1.AppUsage
+	(*RequestContactRequest)(nil),        // 161: stentor.v1.RequestContactRequest
+	(*AnswerContactRequest)(nil),         // 162: stentor.v1.AnswerContactRequest
+	(*RemoveContactRequest)(nil),         // 163: stentor.v1.RemoveContactRequest
+	(*ContactResponse)(nil),              // 164: stentor.v1.ContactResponse
+	(*ListContactsRequest)(nil),          // 165: stentor.v1.ListContactsRequest
+	(*ListContactsResponse)(nil),         // 166: stentor.v1.ListContactsResponse
+	(*Contact)(nil),                      // 167: stentor.v1.Contact
+	(*ListInvitationsRequest)(nil),       // 168: stentor.v1.ListInvitationsRequest
+	(*ListInvitationsResponse)(nil),      // 169: stentor.v1.ListInvitationsResponse
+	(*ReceivedInvitation)(nil),           // 170: stentor.v1.ReceivedInvitation
+	(*AnswerInvitationRequest)(nil),      // 171: stentor.v1.AnswerInvitationRequest
+	(*AnswerInvitationResponse)(nil),     // 172: stentor.v1.AnswerInvitationResponse
+	(*WithdrawInvitationRequest)(nil),    // 173: stentor.v1.WithdrawInvitationRequest
+	(*WithdrawInvitationResponse)(nil),   // 174: stentor.v1.WithdrawInvitationResponse
+	(*ListInvitedRequest)(nil),           // 175: stentor.v1.ListInvitedRequest
+	(*ListInvitedResponse)(nil),          // 176: stentor.v1.ListInvitedResponse
+	(*InvitedUser)(nil),                  // 177: stentor.v1.InvitedUser
+	(*AnswerMessageRequestRequest)(nil),  // 178: stentor.v1.AnswerMessageRequestRequest
+	(*AnswerMessageRequestResponse)(nil), // 179: stentor.v1.AnswerMessageRequestResponse
+	(*ListPinsRequest)(nil),              // 180: stentor.v1.ListPinsRequest
+	(*ListPinsResponse)(nil),             // 181: stentor.v1.ListPinsResponse
+	(*PinnedMessage)(nil),                // 182: stentor.v1.PinnedMessage
+	(*InboxRequest)(nil),                 // 183: stentor.v1.InboxRequest
+	(*InboxResponse)(nil),                // 184: stentor.v1.InboxResponse
+	(*InboxEntry)(nil),                   // 185: stentor.v1.InboxEntry
+	(*CountUnreadRequest)(nil),           // 186: stentor.v1.CountUnreadRequest
+	(*UnreadTotal)(nil),                  // 187: stentor.v1.UnreadTotal
+	(*DeleteConversationRequest)(nil),    // 188: stentor.v1.DeleteConversationRequest
+	(*DeleteConversationResponse)(nil),   // 189: stentor.v1.DeleteConversationResponse
+	(*ClearRequest)(nil),                 // 190: stentor.v1.ClearRequest
+	(*ClearResponse)(nil),                // 191: stentor.v1.ClearResponse
+	(*DeleteForMeRequest)(nil),           // 192: stentor.v1.DeleteForMeRequest
+	(*DeleteForMeResponse)(nil),          // 193: stentor.v1.DeleteForMeResponse
+	(*SignalResponse)(nil),               // 194: stentor.v1.SignalResponse
+	(*SendBatchRequest)(nil),             // 195: stentor.v1.SendBatchRequest
+	(*BatchSend)(nil),                    // 196: stentor.v1.BatchSend
+	(*DeleteBatchRequest)(nil),           // 197: stentor.v1.DeleteBatchRequest
+	(*BatchDelete)(nil),                  // 198: stentor.v1.BatchDelete
+	(*ChangeParticipantsRequest)(nil),    // 199: stentor.v1.ChangeParticipantsRequest
+	(*ParticipantChange)(nil),            // 200: stentor.v1.ParticipantChange
+	(*BatchResponse)(nil),                // 201: stentor.v1.BatchResponse
+	(*BatchResult)(nil),                  // 202: stentor.v1.BatchResult
+	(*ListPublicRequest)(nil),            // 203: stentor.v1.ListPublicRequest
+	(*ListPublicResponse)(nil),           // 204: stentor.v1.ListPublicResponse
+	(*PublicConversation)(nil),           // 205: stentor.v1.PublicConversation
+	(*SearchUsersRequest)(nil),           // 206: stentor.v1.SearchUsersRequest
+	(*SearchUsersResponse)(nil),          // 207: stentor.v1.SearchUsersResponse
+	(*FoundUser)(nil),                    // 208: stentor.v1.FoundUser
+	(*WatchProfilesRequest)(nil),         // 209: stentor.v1.WatchProfilesRequest
+	(*WatchProfilesResponse)(nil),        // 210: stentor.v1.WatchProfilesResponse
+	(*SetUserAvatarRequest)(nil),         // 211: stentor.v1.SetUserAvatarRequest
+	(*SetConversationAvatarRequest)(nil), // 212: stentor.v1.SetConversationAvatarRequest
+	(*SetAvatarResponse)(nil),            // 213: stentor.v1.SetAvatarResponse
+	(*GetUserAvatarRequest)(nil),         // 214: stentor.v1.GetUserAvatarRequest
+	(*GetConversationAvatarRequest)(nil), // 215: stentor.v1.GetConversationAvatarRequest
+	(*Avatar)(nil),                       // 216: stentor.v1.Avatar
+	(*SignOutRequest)(nil),               // 217: stentor.v1.SignOutRequest
+	(*SignOutResponse)(nil),              // 218: stentor.v1.SignOutResponse
+	(*CreateSignInCodeRequest)(nil),      // 219: stentor.v1.CreateSignInCodeRequest
+	(*CreateSignInCodeResponse)(nil),     // 220: stentor.v1.CreateSignInCodeResponse
+	(*RedeemSignInCodeRequest)(nil),      // 221: stentor.v1.RedeemSignInCodeRequest
+	(*RedeemSignInCodeResponse)(nil),     // 222: stentor.v1.RedeemSignInCodeResponse
+	(*File)(nil),                         // 223: stentor.v1.File
+	(*FileKey)(nil),                      // 224: stentor.v1.FileKey
+	(*GetFilesRequest)(nil),              // 225: stentor.v1.GetFilesRequest
+	(*GetFilesResponse)(nil),             // 226: stentor.v1.GetFilesResponse
+	(*ListFilesRequest)(nil),             // 227: stentor.v1.ListFilesRequest
+	(*ListFilesResponse)(nil),            // 228: stentor.v1.ListFilesResponse
+	(*CopyFileRequest)(nil),              // 229: stentor.v1.CopyFileRequest
+	(*FeedEntry)(nil),                    // 230: stentor.v1.FeedEntry
+	(*GroupTokenRequest)(nil),            // 231: stentor.v1.GroupTokenRequest
+	(*GroupTokenResponse)(nil),           // 232: stentor.v1.GroupTokenResponse
+	(*ListGroupsRequest)(nil),            // 233: stentor.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),           // 234: stentor.v1.ListGroupsResponse
+	(*ConsumerStatus)(nil),               // 235: stentor.v1.ConsumerStatus
+	(*ResetGroupRequest)(nil),            // 236: stentor.v1.ResetGroupRequest
+	(*ResetGroupResponse)(nil),           // 237: stentor.v1.ResetGroupResponse
+	(*DeleteGroupRequest)(nil),           // 238: stentor.v1.DeleteGroupRequest
+	(*DeleteGroupResponse)(nil),          // 239: stentor.v1.DeleteGroupResponse
+	(*PullRequest)(nil),                  // 240: stentor.v1.PullRequest
+	(*PullResponse)(nil),                 // 241: stentor.v1.PullResponse
+	(*AckRequest)(nil),                   // 242: stentor.v1.AckRequest
+	(*AckResponse)(nil),                  // 243: stentor.v1.AckResponse
+	(*DeliveryFilter)(nil),               // 244: stentor.v1.DeliveryFilter
+	(*WebhookSettings)(nil),              // 245: stentor.v1.WebhookSettings
+	(*Webhook)(nil),                      // 246: stentor.v1.Webhook
+	(*DeliveryStatus)(nil),               // 247: stentor.v1.DeliveryStatus
+	(*CreateWebhookRequest)(nil),         // 248: stentor.v1.CreateWebhookRequest
+	(*WebhookWithSecret)(nil),            // 249: stentor.v1.WebhookWithSecret
+	(*ListWebhooksRequest)(nil),          // 250: stentor.v1.ListWebhooksRequest
+	(*ListWebhooksResponse)(nil),         // 251: stentor.v1.ListWebhooksResponse
+	(*UpdateWebhookRequest)(nil),         // 252: stentor.v1.UpdateWebhookRequest
+	(*RemoveWebhookRequest)(nil),         // 253: stentor.v1.RemoveWebhookRequest
+	(*RemoveWebhookResponse)(nil),        // 254: stentor.v1.RemoveWebhookResponse
+	(*RotateWebhookSecretRequest)(nil),   // 255: stentor.v1.RotateWebhookSecretRequest
+	(*TestWebhookRequest)(nil),           // 256: stentor.v1.TestWebhookRequest
+	(*TestWebhookResponse)(nil),          // 257: stentor.v1.TestWebhookResponse
+	(*DeadLetter)(nil),                   // 258: stentor.v1.DeadLetter
+	(*ListDeadLettersRequest)(nil),       // 259: stentor.v1.ListDeadLettersRequest
+	(*ListDeadLettersResponse)(nil),      // 260: stentor.v1.ListDeadLettersResponse
+	(*ResolveDeadLettersRequest)(nil),    // 261: stentor.v1.ResolveDeadLettersRequest
+	(*ResolveDeadLettersResponse)(nil),   // 262: stentor.v1.ResolveDeadLettersResponse
+	(*KafkaSink)(nil),                    // 263: stentor.v1.KafkaSink
+	(*GetKafkaSinkRequest)(nil),          // 264: stentor.v1.GetKafkaSinkRequest
+	(*GetKafkaSinkResponse)(nil),         // 265: stentor.v1.GetKafkaSinkResponse
+	(*SetKafkaSinkRequest)(nil),          // 266: stentor.v1.SetKafkaSinkRequest
+	(*SetKafkaSinkResponse)(nil),         // 267: stentor.v1.SetKafkaSinkResponse
+	(*PushToken)(nil),                    // 268: stentor.v1.PushToken
+	(*PushPreferences)(nil),              // 269: stentor.v1.PushPreferences
+	(*QuietHours)(nil),                   // 270: stentor.v1.QuietHours
+	(*PushSettings)(nil),                 // 271: stentor.v1.PushSettings
+	(*PushDevice)(nil),                   // 272: stentor.v1.PushDevice
+	(*GetPushKeyRequest)(nil),            // 273: stentor.v1.GetPushKeyRequest
+	(*GetPushKeyResponse)(nil),           // 274: stentor.v1.GetPushKeyResponse
+	(*RegisterPushRequest)(nil),          // 275: stentor.v1.RegisterPushRequest
+	(*UnregisterPushRequest)(nil),        // 276: stentor.v1.UnregisterPushRequest
+	(*GetPushSettingsRequest)(nil),       // 277: stentor.v1.GetPushSettingsRequest
+	(*SetPushPreferencesRequest)(nil),    // 278: stentor.v1.SetPushPreferencesRequest
+	(*ExplainPushRequest)(nil),           // 279: stentor.v1.ExplainPushRequest
+	(*ExplainPushResponse)(nil),          // 280: stentor.v1.ExplainPushResponse
+	(*PushDecision)(nil),                 // 281: stentor.v1.PushDecision
+	(*PushAttempt)(nil),                  // 282: stentor.v1.PushAttempt
+	(*TestPushRequest)(nil),              // 283: stentor.v1.TestPushRequest
+	(*TestPushResponse)(nil),             // 284: stentor.v1.TestPushResponse
+	(*PushPayload)(nil),                  // 285: stentor.v1.PushPayload
+	(*GetPushDeliveryRequest)(nil),       // 286: stentor.v1.GetPushDeliveryRequest
+	(*SetPushDeliveryRequest)(nil),       // 287: stentor.v1.SetPushDeliveryRequest
+	(*PushDelivery)(nil),                 // 288: stentor.v1.PushDelivery
+	(*GetPushProvidersRequest)(nil),      // 289: stentor.v1.GetPushProvidersRequest
+	(*SetPushProvidersRequest)(nil),      // 290: stentor.v1.SetPushProvidersRequest
+	(*PushTexts)(nil),                    // 291: stentor.v1.PushTexts
+	(*SetVapid)(nil),                     // 292: stentor.v1.SetVapid
+	(*SetApns)(nil),                      // 293: stentor.v1.SetApns
+	(*SetFcm)(nil),                       // 294: stentor.v1.SetFcm
+	(*PushProviders)(nil),                // 295: stentor.v1.PushProviders
+	(*WebPushProvider)(nil),              // 296: stentor.v1.WebPushProvider
+	(*ApnsProvider)(nil),                 // 297: stentor.v1.ApnsProvider
+	(*FcmProvider)(nil),                  // 298: stentor.v1.FcmProvider
+	(*SearchRequest)(nil),                // 299: stentor.v1.SearchRequest
+	(*SearchResponse)(nil),               // 300: stentor.v1.SearchResponse
+	(*SearchHit)(nil),                    // 301: stentor.v1.SearchHit
+	(*Highlight)(nil),                    // 302: stentor.v1.Highlight
+	(*GetSearchStatusRequest)(nil),       // 303: stentor.v1.GetSearchStatusRequest
+	(*SearchStatus)(nil),                 // 304: stentor.v1.SearchStatus
+	(*ChangeSearchRequest)(nil),          // 305: stentor.v1.ChangeSearchRequest
+	(*SearchLanguages)(nil),              // 306: stentor.v1.SearchLanguages
+	(*ChangeSearchResponse)(nil),         // 307: stentor.v1.ChangeSearchResponse
+	(*GetContentChecksRequest)(nil),      // 308: stentor.v1.GetContentChecksRequest
+	(*ContentChecks)(nil),                // 309: stentor.v1.ContentChecks
+	(*WordFilter)(nil),                   // 310: stentor.v1.WordFilter
+	(*PutWordFilterRequest)(nil),         // 311: stentor.v1.PutWordFilterRequest
+	(*SendHook)(nil),                     // 312: stentor.v1.SendHook
+	(*SetSendHookRequest)(nil),           // 313: stentor.v1.SetSendHookRequest
+	(*SetSendHookResponse)(nil),          // 314: stentor.v1.SetSendHookResponse
+	(*ReportRequest)(nil),                // 315: stentor.v1.ReportRequest
+	(*ReportResponse)(nil),               // 316: stentor.v1.ReportResponse
+	(*Complaint)(nil),                    // 317: stentor.v1.Complaint
+	(*Resolution)(nil),                   // 318: stentor.v1.Resolution
+	(*Report)(nil),                       // 319: stentor.v1.Report
+	(*ListReportsRequest)(nil),           // 320: stentor.v1.ListReportsRequest
+	(*ListReportsResponse)(nil),          // 321: stentor.v1.ListReportsResponse
+	(*CountReportsRequest)(nil),          // 322: stentor.v1.CountReportsRequest
+	(*CountReportsResponse)(nil),         // 323: stentor.v1.CountReportsResponse
+	(*GetReportRequest)(nil),             // 324: stentor.v1.GetReportRequest
+	(*GetReportResponse)(nil),            // 325: stentor.v1.GetReportResponse
+	(*ResolveReportRequest)(nil),         // 326: stentor.v1.ResolveReportRequest
+	(*AuditRecord)(nil),                  // 327: stentor.v1.AuditRecord
+	(*ListAuditRecordsRequest)(nil),      // 328: stentor.v1.ListAuditRecordsRequest
+	(*ListAuditRecordsResponse)(nil),     // 329: stentor.v1.ListAuditRecordsResponse
+	(*SetAuditRetentionRequest)(nil),     // 330: stentor.v1.SetAuditRetentionRequest
+	(*SetAuditRetentionResponse)(nil),    // 331: stentor.v1.SetAuditRetentionResponse
+	(*CallState)(nil),                    // 332: stentor.v1.CallState
+	(*CallDevice)(nil),                   // 333: stentor.v1.CallDevice
+	(*StartCallRequest)(nil),             // 334: stentor.v1.StartCallRequest
+	(*JoinCallRequest)(nil),              // 335: stentor.v1.JoinCallRequest
+	(*JoinCallResponse)(nil),             // 336: stentor.v1.JoinCallResponse
+	(*IceServer)(nil),                    // 337: stentor.v1.IceServer
+	(*LiveKitAccess)(nil),                // 338: stentor.v1.LiveKitAccess
+	(*DeclineCallRequest)(nil),           // 339: stentor.v1.DeclineCallRequest
+	(*LeaveCallRequest)(nil),             // 340: stentor.v1.LeaveCallRequest
+	(*EndCallRequest)(nil),               // 341: stentor.v1.EndCallRequest
+	(*RenewCallRequest)(nil),             // 342: stentor.v1.RenewCallRequest
+	(*GetCallRequest)(nil),               // 343: stentor.v1.GetCallRequest
+	(*CallResponse)(nil),                 // 344: stentor.v1.CallResponse
+	(*EnableEncryptionRequest)(nil),      // 345: stentor.v1.EnableEncryptionRequest
+	(*CommitRequest)(nil),                // 346: stentor.v1.CommitRequest
+	(*CommitResponse)(nil),               // 347: stentor.v1.CommitResponse
+	(*AnnotateRequest)(nil),              // 348: stentor.v1.AnnotateRequest
+	(*GetGroupRequest)(nil),              // 349: stentor.v1.GetGroupRequest
+	(*GetGroupResponse)(nil),             // 350: stentor.v1.GetGroupResponse
+	(*WelcomeRequest)(nil),               // 351: stentor.v1.WelcomeRequest
+	(*GetWelcomeResponse)(nil),           // 352: stentor.v1.GetWelcomeResponse
+	(*ConfirmWelcomeResponse)(nil),       // 353: stentor.v1.ConfirmWelcomeResponse
+	(*ListGroupKeysRequest)(nil),         // 354: stentor.v1.ListGroupKeysRequest
+	(*ListGroupKeysResponse)(nil),        // 355: stentor.v1.ListGroupKeysResponse
+	(*UserKeys)(nil),                     // 356: stentor.v1.UserKeys
+	(*DeviceKey)(nil),                    // 357: stentor.v1.DeviceKey
+	(*ClaimKeyPackagesRequest)(nil),      // 358: stentor.v1.ClaimKeyPackagesRequest
+	(*ClaimKeyPackagesResponse)(nil),     // 359: stentor.v1.ClaimKeyPackagesResponse
+	(*DeviceKeyPackage)(nil),             // 360: stentor.v1.DeviceKeyPackage
+	(*GetKeysRequest)(nil),               // 361: stentor.v1.GetKeysRequest
+	(*GetKeysResponse)(nil),              // 362: stentor.v1.GetKeysResponse
+	(*PublishKeysRequest)(nil),           // 363: stentor.v1.PublishKeysRequest
+	(*PublishKeysResponse)(nil),          // 364: stentor.v1.PublishKeysResponse
+	(*ShareSecretsRequest)(nil),          // 365: stentor.v1.ShareSecretsRequest
+	(*ShareSecretsResponse)(nil),         // 366: stentor.v1.ShareSecretsResponse
+	(*PutArchivePartRequest)(nil),        // 367: stentor.v1.PutArchivePartRequest
+	(*PutArchivePartResponse)(nil),       // 368: stentor.v1.PutArchivePartResponse
+	(*ListArchivePartsRequest)(nil),      // 369: stentor.v1.ListArchivePartsRequest
+	(*ListArchivePartsResponse)(nil),     // 370: stentor.v1.ListArchivePartsResponse
+	(*ArchivePart)(nil),                  // 371: stentor.v1.ArchivePart
+	(*GetArchivePartRequest)(nil),        // 372: stentor.v1.GetArchivePartRequest
+	(*GetArchivePartResponse)(nil),       // 373: stentor.v1.GetArchivePartResponse
+	(*ListExpiredCommitsRequest)(nil),    // 374: stentor.v1.ListExpiredCommitsRequest
+	(*ListExpiredCommitsResponse)(nil),   // 375: stentor.v1.ListExpiredCommitsResponse
+	(*ExpiredCommit)(nil),                // 376: stentor.v1.ExpiredCommit
+	(*GetDeletionRequest)(nil),           // 377: stentor.v1.GetDeletionRequest
+	(*GetDeletionResponse)(nil),          // 378: stentor.v1.GetDeletionResponse
+	(*ReportMissingRequest)(nil),         // 379: stentor.v1.ReportMissingRequest
+	(*ReportMissingResponse)(nil),        // 380: stentor.v1.ReportMissingResponse
+	(*AskResendRequest)(nil),             // 381: stentor.v1.AskResendRequest
+	(*WantedEvents)(nil),                 // 382: stentor.v1.WantedEvents
+	(*AskResendResponse)(nil),            // 383: stentor.v1.AskResendResponse
+	(*ListResendNoticesRequest)(nil),     // 384: stentor.v1.ListResendNoticesRequest
+	(*ListResendNoticesResponse)(nil),    // 385: stentor.v1.ListResendNoticesResponse
+	(*ListResendRequestsRequest)(nil),    // 386: stentor.v1.ListResendRequestsRequest
+	(*ListResendRequestsResponse)(nil),   // 387: stentor.v1.ListResendRequestsResponse
+	(*ResendRequest)(nil),                // 388: stentor.v1.ResendRequest
+	(*PutCopiesRequest)(nil),             // 389: stentor.v1.PutCopiesRequest
+	(*EventCopy)(nil),                    // 390: stentor.v1.EventCopy
+	(*PutCopiesResponse)(nil),            // 391: stentor.v1.PutCopiesResponse
+	(*GetCopiesRequest)(nil),             // 392: stentor.v1.GetCopiesRequest
+	(*GetCopiesResponse)(nil),            // 393: stentor.v1.GetCopiesResponse
+	(*CopyBatch)(nil),                    // 394: stentor.v1.CopyBatch
+	(*Bot)(nil),                          // 395: stentor.v1.Bot
+	(*CreateBotRequest)(nil),             // 396: stentor.v1.CreateBotRequest
+	(*BotWithToken)(nil),                 // 397: stentor.v1.BotWithToken
+	(*ListBotsRequest)(nil),              // 398: stentor.v1.ListBotsRequest
+	(*ListBotsResponse)(nil),             // 399: stentor.v1.ListBotsResponse
+	(*UpdateBotRequest)(nil),             // 400: stentor.v1.UpdateBotRequest
+	(*ReplaceBotTokenRequest)(nil),       // 401: stentor.v1.ReplaceBotTokenRequest
+	(*RemoveBotRequest)(nil),             // 402: stentor.v1.RemoveBotRequest
+	(*RemoveBotResponse)(nil),            // 403: stentor.v1.RemoveBotResponse
+	(*GetBotAddressRequest)(nil),         // 404: stentor.v1.GetBotAddressRequest
+	(*BotAddress)(nil),                   // 405: stentor.v1.BotAddress
+	(*BotInbox)(nil),                     // 406: stentor.v1.BotInbox
+	(*BotCommand)(nil),                   // 407: stentor.v1.BotCommand
+	(*ListConversationBotsRequest)(nil),  // 408: stentor.v1.ListConversationBotsRequest
+	(*ListConversationBotsResponse)(nil), // 409: stentor.v1.ListConversationBotsResponse
+	(*ConversationBot)(nil),              // 410: stentor.v1.ConversationBot
+	(*PressButtonRequest)(nil),           // 411: stentor.v1.PressButtonRequest
+	(*InvokeRequest)(nil),                // 412: stentor.v1.InvokeRequest
+	(*QueuedUpdate)(nil),                 // 413: stentor.v1.QueuedUpdate
+	(*LaunchMiniAppRequest)(nil),         // 414: stentor.v1.LaunchMiniAppRequest
+	(*LaunchMiniAppResponse)(nil),        // 415: stentor.v1.LaunchMiniAppResponse
+	(*MiniAppResultRequest)(nil),         // 416: stentor.v1.MiniAppResultRequest
+	(*GetMeRequest)(nil),                 // 417: stentor.v1.GetMeRequest
+	(*GetMeResponse)(nil),                // 418: stentor.v1.GetMeResponse
+	(*GetUpdatesRequest)(nil),            // 419: stentor.v1.GetUpdatesRequest
+	(*GetUpdatesResponse)(nil),           // 420: stentor.v1.GetUpdatesResponse
+	(*BotUpdate)(nil),                    // 421: stentor.v1.BotUpdate
+	(*SetCommandsRequest)(nil),           // 422: stentor.v1.SetCommandsRequest
+	(*SetCommandsResponse)(nil),          // 423: stentor.v1.SetCommandsResponse
+	(*SetBotWebhookRequest)(nil),         // 424: stentor.v1.SetBotWebhookRequest
+	(*AllowedUpdates)(nil),               // 425: stentor.v1.AllowedUpdates
+	(*SetBotWebhookResponse)(nil),        // 426: stentor.v1.SetBotWebhookResponse
+	(*BotAnswerRequest)(nil),             // 427: stentor.v1.BotAnswerRequest
+	(*BotAnswerResponse)(nil),            // 428: stentor.v1.BotAnswerResponse
+	(*StreamTextRequest)(nil),            // 429: stentor.v1.StreamTextRequest
+	(*StreamTextResponse)(nil),           // 430: stentor.v1.StreamTextResponse
+	(*ResolveNumberRequest)(nil),         // 431: stentor.v1.ResolveNumberRequest
+	(*ResolveNumberResponse)(nil),        // 432: stentor.v1.ResolveNumberResponse
+	(*GetCardsRequest)(nil),              // 433: stentor.v1.GetCardsRequest
+	(*GetCardsResponse)(nil),             // 434: stentor.v1.GetCardsResponse
+	(*CardState)(nil),                    // 435: stentor.v1.CardState
+	(*TaskState)(nil),                    // 436: stentor.v1.TaskState
+	(*Attendee)(nil),                     // 437: stentor.v1.Attendee
+	(*ChangeTaskRequest)(nil),            // 438: stentor.v1.ChangeTaskRequest
+	(*RespondRequest)(nil),               // 439: stentor.v1.RespondRequest
+	(*GetCalendarFileRequest)(nil),       // 440: stentor.v1.GetCalendarFileRequest
+	(*CalendarFile)(nil),                 // 441: stentor.v1.CalendarFile
+	(*Payment)(nil),                      // 442: stentor.v1.Payment
+	(*CheckoutRequest)(nil),              // 443: stentor.v1.CheckoutRequest
+	(*CheckoutResponse)(nil),             // 444: stentor.v1.CheckoutResponse
+	(*ConfirmCheckoutRequest)(nil),       // 445: stentor.v1.ConfirmCheckoutRequest
+	(*ListPaymentsRequest)(nil),          // 446: stentor.v1.ListPaymentsRequest
+	(*ListPaymentsResponse)(nil),         // 447: stentor.v1.ListPaymentsResponse
+	(*SetPaymentProviderRequest)(nil),    // 448: stentor.v1.SetPaymentProviderRequest
+	(*GetPaymentProviderRequest)(nil),    // 449: stentor.v1.GetPaymentProviderRequest
+	(*PaymentProvider)(nil),              // 450: stentor.v1.PaymentProvider
+	nil,                                  // 451: stentor.v1.Policy.DevicesPerKindEntry
+	nil,                                  // 452: stentor.v1.SetPushProvidersRequest.TranslationsEntry
+	nil,                                  // 453: stentor.v1.PushTexts.TextsEntry
+	nil,                                  // 454: stentor.v1.PushProviders.TranslationsEntry
+	nil,                                  // 455: stentor.v1.ListBotsResponse.InboxesEntry
+	nil,                                  // 456: stentor.v1.BotUpdate.NamesEntry
+	(*Sent)(nil),                         // 457: stentor.v1.Sent
+	(*SendRefused)(nil),                  // 458: stentor.v1.SendRefused
+	(*Cursor)(nil),                       // 459: stentor.v1.Cursor
+	(*Event)(nil),                        // 460: stentor.v1.Event
+	(*Refusal)(nil),                      // 461: stentor.v1.Refusal
+	(*ContactsChanged)(nil),              // 462: stentor.v1.ContactsChanged
+	(*ConversationView)(nil),             // 463: stentor.v1.ConversationView
+	(*ReceivedPosition)(nil),             // 464: stentor.v1.ReceivedPosition
+	(*Signaled)(nil),                     // 465: stentor.v1.Signaled
+	(*StreamsDelayed)(nil),               // 466: stentor.v1.StreamsDelayed
+	(*Conversation)(nil),                 // 467: stentor.v1.Conversation
+	(EncryptionMode)(0),                  // 468: stentor.v1.EncryptionMode
+	(Role)(0),                            // 469: stentor.v1.Role
+	(*Profile)(nil),                      // 470: stentor.v1.Profile
+	(*Send)(nil),                         // 471: stentor.v1.Send
+	(ConversationKind)(0),                // 472: stentor.v1.ConversationKind
+	(*UserProfile)(nil),                  // 473: stentor.v1.UserProfile
+	(FileKind)(0),                        // 474: stentor.v1.FileKind
+	(PushLevel)(0),                       // 475: stentor.v1.PushLevel
+	(*CommitEvent)(nil),                  // 476: stentor.v1.CommitEvent
+	(*SeqRange)(nil),                     // 477: stentor.v1.SeqRange
+	(Attendance)(0),                      // 478: stentor.v1.Attendance
+	(PaymentStatus)(0),                   // 479: stentor.v1.PaymentStatus
+	(*descriptorpb.MethodOptions)(nil),   // 480: google.protobuf.MethodOptions
+	(*CreateRequest)(nil),                // 481: stentor.v1.CreateRequest
+	(*ParticipantRequest)(nil),           // 482: stentor.v1.ParticipantRequest
+	(*ShowRequest)(nil),                  // 483: stentor.v1.ShowRequest
+	(*ListRequest)(nil),                  // 484: stentor.v1.ListRequest
+	(*ListParticipantsRequest)(nil),      // 485: stentor.v1.ListParticipantsRequest
+	(*UpdateRequest)(nil),                // 486: stentor.v1.UpdateRequest
+	(*SetPermissionsRequest)(nil),        // 487: stentor.v1.SetPermissionsRequest
+	(*RestrictRequest)(nil),              // 488: stentor.v1.RestrictRequest
+	(*ListBansRequest)(nil),              // 489: stentor.v1.ListBansRequest
+	(*CreateLinkRequest)(nil),            // 490: stentor.v1.CreateLinkRequest
+	(*ListLinksRequest)(nil),             // 491: stentor.v1.ListLinksRequest
+	(*RevokeLinkRequest)(nil),            // 492: stentor.v1.RevokeLinkRequest
+	(*JoinRequest)(nil),                  // 493: stentor.v1.JoinRequest
+	(*ListApplicantsRequest)(nil),        // 494: stentor.v1.ListApplicantsRequest
+	(*AnswerApplicantRequest)(nil),       // 495: stentor.v1.AnswerApplicantRequest
+	(*ExplainRequest)(nil),               // 496: stentor.v1.ExplainRequest
+	(*ReactRequest)(nil),                 // 497: stentor.v1.ReactRequest
+	(*EditRequest)(nil),                  // 498: stentor.v1.EditRequest
+	(*DeleteRequest)(nil),                // 499: stentor.v1.DeleteRequest
+	(*Signal)(nil),                       // 500: stentor.v1.Signal
+	(*PinRequest)(nil),                   // 501: stentor.v1.PinRequest
+	(*VoteRequest)(nil),                  // 502: stentor.v1.VoteRequest
+	(*EndPollRequest)(nil),               // 503: stentor.v1.EndPollRequest
+	(*ScheduleRequest)(nil),              // 504: stentor.v1.ScheduleRequest
+	(*UnscheduleRequest)(nil),            // 505: stentor.v1.UnscheduleRequest
+	(*ListScheduledRequest)(nil),         // 506: stentor.v1.ListScheduledRequest
+	(*HistoryRequest)(nil),               // 507: stentor.v1.HistoryRequest
+	(*ReadThreadRequest)(nil),            // 508: stentor.v1.ReadThreadRequest
+	(*CountReceiptsRequest)(nil),         // 509: stentor.v1.CountReceiptsRequest
+	(*SendStateRequest)(nil),             // 510: stentor.v1.SendStateRequest
+	(*MoveCursors)(nil),                  // 511: stentor.v1.MoveCursors
+	(*UpdateProfileRequest)(nil),         // 512: stentor.v1.UpdateProfileRequest
+	(*GetProfilesRequest)(nil),           // 513: stentor.v1.GetProfilesRequest
+	(*SetViewRequest)(nil),               // 514: stentor.v1.SetViewRequest
+	(*BlockRequest)(nil),                 // 515: stentor.v1.BlockRequest
+	(*ListBlockedRequest)(nil),           // 516: stentor.v1.ListBlockedRequest
+	(*GetPresenceRequest)(nil),           // 517: stentor.v1.GetPresenceRequest
+	(*SetPresenceRequest)(nil),           // 518: stentor.v1.SetPresenceRequest
+	(*CreateResponse)(nil),               // 519: stentor.v1.CreateResponse
+	(*ParticipantResponse)(nil),          // 520: stentor.v1.ParticipantResponse
+	(*ListResponse)(nil),                 // 521: stentor.v1.ListResponse
+	(*ListParticipantsResponse)(nil),     // 522: stentor.v1.ListParticipantsResponse
+	(*UpdateResponse)(nil),               // 523: stentor.v1.UpdateResponse
+	(*ListBansResponse)(nil),             // 524: stentor.v1.ListBansResponse
+	(*CreateLinkResponse)(nil),           // 525: stentor.v1.CreateLinkResponse
+	(*ListLinksResponse)(nil),            // 526: stentor.v1.ListLinksResponse
+	(*JoinResponse)(nil),                 // 527: stentor.v1.JoinResponse
+	(*ListApplicantsResponse)(nil),       // 528: stentor.v1.ListApplicantsResponse
+	(*ExplainResponse)(nil),              // 529: stentor.v1.ExplainResponse
+	(*RelateResponse)(nil),               // 530: stentor.v1.RelateResponse
+	(*ScheduleResponse)(nil),             // 531: stentor.v1.ScheduleResponse
+	(*UnscheduleResponse)(nil),           // 532: stentor.v1.UnscheduleResponse
+	(*ListScheduledResponse)(nil),        // 533: stentor.v1.ListScheduledResponse
+	(*HistoryResponse)(nil),              // 534: stentor.v1.HistoryResponse
+	(*ReadThreadResponse)(nil),           // 535: stentor.v1.ReadThreadResponse
+	(*CountReceiptsResponse)(nil),        // 536: stentor.v1.CountReceiptsResponse
+	(*SendStateResponse)(nil),            // 537: stentor.v1.SendStateResponse
+	(*CursorsMoved)(nil),                 // 538: stentor.v1.CursorsMoved
+	(*UpdateProfileResponse)(nil),        // 539: stentor.v1.UpdateProfileResponse
+	(*GetProfilesResponse)(nil),          // 540: stentor.v1.GetProfilesResponse
+	(*SetViewResponse)(nil),              // 541: stentor.v1.SetViewResponse
+	(*BlockResponse)(nil),                // 542: stentor.v1.BlockResponse
+	(*ListBlockedResponse)(nil),          // 543: stentor.v1.ListBlockedResponse
+	(*GetPresenceResponse)(nil),          // 544: stentor.v1.GetPresenceResponse
+	(*SetPresenceResponse)(nil),          // 545: stentor.v1.SetPresenceResponse
 }
 var file_stentor_v1_api_proto_depIdxs = []int32{
-	453, // 0: stentor.v1.SendAnswer.sent:type_name -> stentor.v1.Sent
-	454, // 1: stentor.v1.SendAnswer.refused:type_name -> stentor.v1.SendRefused
+	457, // 0: stentor.v1.SendAnswer.sent:type_name -> stentor.v1.Sent
+	458, // 1: stentor.v1.SendAnswer.refused:type_name -> stentor.v1.SendRefused
 	27,  // 2: stentor.v1.ListReactionsResponse.reactions:type_name -> stentor.v1.UserReaction
-	455, // 3: stentor.v1.SubscribeRequest.cursors:type_name -> stentor.v1.Cursor
-	456, // 4: stentor.v1.SubscribeResponse.events:type_name -> stentor.v1.Event
-	457, // 5: stentor.v1.SubscribeResponse.refusal:type_name -> stentor.v1.Refusal
-	458, // 6: stentor.v1.SubscribeResponse.contacts:type_name -> stentor.v1.ContactsChanged
-	459, // 7: stentor.v1.SubscribeResponse.view:type_name -> stentor.v1.ConversationView
-	460, // 8: stentor.v1.SubscribeResponse.receipts:type_name -> stentor.v1.ReceivedPosition
-	461, // 9: stentor.v1.SubscribeResponse.signal:type_name -> stentor.v1.Signaled
-	462, // 10: stentor.v1.SubscribeResponse.delayed:type_name -> stentor.v1.StreamsDelayed
+	459, // 3: stentor.v1.SubscribeRequest.cursors:type_name -> stentor.v1.Cursor
+	460, // 4: stentor.v1.SubscribeResponse.events:type_name -> stentor.v1.Event
+	461, // 5: stentor.v1.SubscribeResponse.refusal:type_name -> stentor.v1.Refusal
+	462, // 6: stentor.v1.SubscribeResponse.contacts:type_name -> stentor.v1.ContactsChanged
+	463, // 7: stentor.v1.SubscribeResponse.view:type_name -> stentor.v1.ConversationView
+	464, // 8: stentor.v1.SubscribeResponse.receipts:type_name -> stentor.v1.ReceivedPosition
+	465, // 9: stentor.v1.SubscribeResponse.signal:type_name -> stentor.v1.Signaled
+	466, // 10: stentor.v1.SubscribeResponse.delayed:type_name -> stentor.v1.StreamsDelayed
 	32,  // 11: stentor.v1.ListDevicesResponse.devices:type_name -> stentor.v1.Device
 	39,  // 12: stentor.v1.LocateResponse.gateways:type_name -> stentor.v1.Gateway
 	90,  // 13: stentor.v1.PreviewRequest.change_broker:type_name -> stentor.v1.ChangeBrokerRequest
 	82,  // 14: stentor.v1.PreviewRequest.move_replica:type_name -> stentor.v1.MoveReplicaRequest
 	81,  // 15: stentor.v1.PreviewResponse.moves:type_name -> stentor.v1.Move
 	81,  // 16: stentor.v1.PreviewResponse.leaders:type_name -> stentor.v1.Move
-	463, // 17: stentor.v1.FindConversationsResponse.conversations:type_name -> stentor.v1.Conversation
+	467, // 17: stentor.v1.FindConversationsResponse.conversations:type_name -> stentor.v1.Conversation
 	46,  // 18: stentor.v1.InspectConversationResponse.replicas:type_name -> stentor.v1.ReplicaHead
 	49,  // 19: stentor.v1.InspectUserResponse.devices:type_name -> stentor.v1.DeviceSession
 	32,  // 20: stentor.v1.DeviceSession.device:type_name -> stentor.v1.Device
@@ -30518,677 +30779,681 @@ var file_stentor_v1_api_proto_depIdxs = []int32{
 	1,   // 25: stentor.v1.GetBackupStateRequest.part:type_name -> stentor.v1.BackupStatePart
 	73,  // 26: stentor.v1.GetBackupStateResponse.apps:type_name -> stentor.v1.AppSettings
 	69,  // 27: stentor.v1.GetBackupStateResponse.lineage:type_name -> stentor.v1.BackupLineage
-	140, // 28: stentor.v1.GetBackupStateResponse.safeguards:type_name -> stentor.v1.Safeguards
+	144, // 28: stentor.v1.GetBackupStateResponse.safeguards:type_name -> stentor.v1.Safeguards
 	72,  // 29: stentor.v1.GetBackupStateResponse.restoring_apps:type_name -> stentor.v1.RestoringApp
-	111, // 30: stentor.v1.AppSettings.keys:type_name -> stentor.v1.SigningKey
+	115, // 30: stentor.v1.AppSettings.keys:type_name -> stentor.v1.SigningKey
 	74,  // 31: stentor.v1.AppSettings.revocations:type_name -> stentor.v1.Revocation
-	135, // 32: stentor.v1.AppSettings.config:type_name -> stentor.v1.AppConfig
-	145, // 33: stentor.v1.AppSettings.suspensions:type_name -> stentor.v1.Suspension
+	139, // 32: stentor.v1.AppSettings.config:type_name -> stentor.v1.AppConfig
+	149, // 33: stentor.v1.AppSettings.suspensions:type_name -> stentor.v1.Suspension
 	69,  // 34: stentor.v1.SetRestoreStateRequest.lineage:type_name -> stentor.v1.BackupLineage
 	73,  // 35: stentor.v1.RestoreSettingsRequest.settings:type_name -> stentor.v1.AppSettings
 	81,  // 36: stentor.v1.RebalanceResponse.moves:type_name -> stentor.v1.Move
 	86,  // 37: stentor.v1.SplitShardResponse.parent:type_name -> stentor.v1.ShardHalf
 	86,  // 38: stentor.v1.SplitShardResponse.child:type_name -> stentor.v1.ShardHalf
 	2,   // 39: stentor.v1.ChangeBrokerRequest.action:type_name -> stentor.v1.BrokerAction
-	94,  // 40: stentor.v1.RescueResponse.shards:type_name -> stentor.v1.RescuedShard
-	3,   // 41: stentor.v1.UpgradeRequest.action:type_name -> stentor.v1.UpgradeAction
-	99,  // 42: stentor.v1.UpgradeResponse.nodes:type_name -> stentor.v1.UpgradeNode
-	110, // 43: stentor.v1.ListAppsResponse.apps:type_name -> stentor.v1.App
-	110, // 44: stentor.v1.PutAppRequest.app:type_name -> stentor.v1.App
-	111, // 45: stentor.v1.App.keys:type_name -> stentor.v1.SigningKey
-	114, // 46: stentor.v1.NodeStatus.disk:type_name -> stentor.v1.DiskStatus
-	118, // 47: stentor.v1.NodeStatus.faults:type_name -> stentor.v1.NodeFault
-	116, // 48: stentor.v1.ShardStatus.replicas:type_name -> stentor.v1.ReplicaStatus
-	113, // 49: stentor.v1.StatusResponse.nodes:type_name -> stentor.v1.NodeStatus
-	115, // 50: stentor.v1.StatusResponse.shards:type_name -> stentor.v1.ShardStatus
-	115, // 51: stentor.v1.ShardsResponse.shards:type_name -> stentor.v1.ShardStatus
-	114, // 52: stentor.v1.ShardsResponse.disk:type_name -> stentor.v1.DiskStatus
-	129, // 53: stentor.v1.VerifyLocalRequest.at:type_name -> stentor.v1.ShardPosition
-	129, // 54: stentor.v1.ScrubRequest.at:type_name -> stentor.v1.ShardPosition
-	128, // 55: stentor.v1.ScrubResponse.brokers:type_name -> stentor.v1.ScrubBacklog
-	130, // 56: stentor.v1.VerifyLocalResponse.replicas:type_name -> stentor.v1.ReplicaReport
-	131, // 57: stentor.v1.VerifyLocalResponse.problems:type_name -> stentor.v1.Problem
-	135, // 58: stentor.v1.SetAppConfigRequest.config:type_name -> stentor.v1.AppConfig
-	137, // 59: stentor.v1.AppConfig.policy:type_name -> stentor.v1.Policy
-	138, // 60: stentor.v1.AppConfig.tokens:type_name -> stentor.v1.TokenRules
-	139, // 61: stentor.v1.AppConfig.limits:type_name -> stentor.v1.AppLimits
-	136, // 62: stentor.v1.AppConfig.encryption:type_name -> stentor.v1.EncryptionPolicy
-	464, // 63: stentor.v1.EncryptionPolicy.mode:type_name -> stentor.v1.EncryptionMode
-	4,   // 64: stentor.v1.Policy.add_users:type_name -> stentor.v1.Reach
-	4,   // 65: stentor.v1.Policy.direct_messages:type_name -> stentor.v1.Reach
-	465, // 66: stentor.v1.Policy.list_subscribers:type_name -> stentor.v1.Role
-	465, // 67: stentor.v1.Policy.mention_everybody:type_name -> stentor.v1.Role
-	447, // 68: stentor.v1.Policy.devices_per_kind:type_name -> stentor.v1.Policy.DevicesPerKindEntry
-	8,   // 69: stentor.v1.Policy.directory:type_name -> stentor.v1.Directory
-	153, // 70: stentor.v1.Policy.user_rates:type_name -> stentor.v1.Rates
-	5,   // 71: stentor.v1.AppLimits.preset:type_name -> stentor.v1.RatePreset
-	153, // 72: stentor.v1.AppLimits.user_rates:type_name -> stentor.v1.Rates
-	153, // 73: stentor.v1.AppLimits.app_rates:type_name -> stentor.v1.Rates
-	153, // 74: stentor.v1.AppLimits.bot_rates:type_name -> stentor.v1.Rates
-	145, // 75: stentor.v1.SuspendUserResponse.suspension:type_name -> stentor.v1.Suspension
-	145, // 76: stentor.v1.ListSuspensionsResponse.suspensions:type_name -> stentor.v1.Suspension
-	150, // 77: stentor.v1.ListUsersResponse.users:type_name -> stentor.v1.ListedUser
-	466, // 78: stentor.v1.ListedUser.profile:type_name -> stentor.v1.Profile
-	145, // 79: stentor.v1.ListedUser.suspension:type_name -> stentor.v1.Suspension
-	154, // 80: stentor.v1.Rates.sends:type_name -> stentor.v1.RateLimit
-	154, // 81: stentor.v1.Rates.send_bytes:type_name -> stentor.v1.RateLimit
-	154, // 82: stentor.v1.Rates.signals:type_name -> stentor.v1.RateLimit
-	154, // 83: stentor.v1.Rates.calls:type_name -> stentor.v1.RateLimit
-	154, // 84: stentor.v1.Rates.creations:type_name -> stentor.v1.RateLimit
-	154, // 85: stentor.v1.Rates.additions:type_name -> stentor.v1.RateLimit
-	154, // 86: stentor.v1.Rates.sessions:type_name -> stentor.v1.RateLimit
-	6,   // 87: stentor.v1.ListContactsRequest.state:type_name -> stentor.v1.ContactState
-	163, // 88: stentor.v1.ListContactsResponse.contacts:type_name -> stentor.v1.Contact
-	6,   // 89: stentor.v1.Contact.state:type_name -> stentor.v1.ContactState
-	166, // 90: stentor.v1.ListInvitationsResponse.invitations:type_name -> stentor.v1.ReceivedInvitation
-	173, // 91: stentor.v1.ListInvitedResponse.users:type_name -> stentor.v1.InvitedUser
-	465, // 92: stentor.v1.InvitedUser.role:type_name -> stentor.v1.Role
-	178, // 93: stentor.v1.ListPinsResponse.pins:type_name -> stentor.v1.PinnedMessage
-	181, // 94: stentor.v1.InboxResponse.entries:type_name -> stentor.v1.InboxEntry
-	183, // 95: stentor.v1.InboxResponse.unread:type_name -> stentor.v1.UnreadTotal
-	463, // 96: stentor.v1.InboxEntry.conversation:type_name -> stentor.v1.Conversation
-	456, // 97: stentor.v1.InboxEntry.last_message:type_name -> stentor.v1.Event
-	456, // 98: stentor.v1.InboxEntry.last_call:type_name -> stentor.v1.Event
-	192, // 99: stentor.v1.SendBatchRequest.sends:type_name -> stentor.v1.BatchSend
-	467, // 100: stentor.v1.BatchSend.message:type_name -> stentor.v1.Send
-	194, // 101: stentor.v1.DeleteBatchRequest.messages:type_name -> stentor.v1.BatchDelete
-	196, // 102: stentor.v1.ChangeParticipantsRequest.changes:type_name -> stentor.v1.ParticipantChange
-	7,   // 103: stentor.v1.ParticipantChange.action:type_name -> stentor.v1.ParticipantAction
-	465, // 104: stentor.v1.ParticipantChange.role:type_name -> stentor.v1.Role
-	198, // 105: stentor.v1.BatchResponse.results:type_name -> stentor.v1.BatchResult
-	457, // 106: stentor.v1.BatchResult.refusal:type_name -> stentor.v1.Refusal
-	201, // 107: stentor.v1.ListPublicResponse.conversations:type_name -> stentor.v1.PublicConversation
-	468, // 108: stentor.v1.PublicConversation.kind:type_name -> stentor.v1.ConversationKind
-	204, // 109: stentor.v1.SearchUsersResponse.users:type_name -> stentor.v1.FoundUser
-	469, // 110: stentor.v1.WatchProfilesResponse.profiles:type_name -> stentor.v1.UserProfile
-	470, // 111: stentor.v1.File.kind:type_name -> stentor.v1.FileKind
-	220, // 112: stentor.v1.File.key:type_name -> stentor.v1.FileKey
-	219, // 113: stentor.v1.GetFilesResponse.files:type_name -> stentor.v1.File
-	470, // 114: stentor.v1.ListFilesRequest.kinds:type_name -> stentor.v1.FileKind
-	219, // 115: stentor.v1.ListFilesResponse.files:type_name -> stentor.v1.File
-	9,   // 116: stentor.v1.FeedEntry.kind:type_name -> stentor.v1.FeedEntryKind
-	468, // 117: stentor.v1.FeedEntry.conversation_kind:type_name -> stentor.v1.ConversationKind
-	456, // 118: stentor.v1.FeedEntry.event:type_name -> stentor.v1.Event
-	231, // 119: stentor.v1.ListGroupsResponse.groups:type_name -> stentor.v1.ConsumerStatus
-	231, // 120: stentor.v1.ListGroupsResponse.built_in:type_name -> stentor.v1.ConsumerStatus
-	10,  // 121: stentor.v1.ResetGroupRequest.to:type_name -> stentor.v1.FeedStart
-	226, // 122: stentor.v1.PullResponse.entries:type_name -> stentor.v1.FeedEntry
-	468, // 123: stentor.v1.DeliveryFilter.conversation_kinds:type_name -> stentor.v1.ConversationKind
-	240, // 124: stentor.v1.WebhookSettings.filter:type_name -> stentor.v1.DeliveryFilter
-	241, // 125: stentor.v1.Webhook.settings:type_name -> stentor.v1.WebhookSettings
-	11,  // 126: stentor.v1.Webhook.state:type_name -> stentor.v1.WebhookState
-	243, // 127: stentor.v1.Webhook.status:type_name -> stentor.v1.DeliveryStatus
-	241, // 128: stentor.v1.CreateWebhookRequest.settings:type_name -> stentor.v1.WebhookSettings
-	242, // 129: stentor.v1.WebhookWithSecret.webhook:type_name -> stentor.v1.Webhook
-	242, // 130: stentor.v1.ListWebhooksResponse.webhooks:type_name -> stentor.v1.Webhook
-	241, // 131: stentor.v1.UpdateWebhookRequest.settings:type_name -> stentor.v1.WebhookSettings
-	9,   // 132: stentor.v1.DeadLetter.kind:type_name -> stentor.v1.FeedEntryKind
-	254, // 133: stentor.v1.ListDeadLettersResponse.dead_letters:type_name -> stentor.v1.DeadLetter
-	12,  // 134: stentor.v1.ResolveDeadLettersRequest.action:type_name -> stentor.v1.DeadLetterAction
-	240, // 135: stentor.v1.KafkaSink.filter:type_name -> stentor.v1.DeliveryFilter
-	13,  // 136: stentor.v1.KafkaSink.sasl:type_name -> stentor.v1.SaslMechanism
-	14,  // 137: stentor.v1.KafkaSink.compression:type_name -> stentor.v1.KafkaCompression
-	259, // 138: stentor.v1.GetKafkaSinkResponse.sink:type_name -> stentor.v1.KafkaSink
-	243, // 139: stentor.v1.GetKafkaSinkResponse.status:type_name -> stentor.v1.DeliveryStatus
-	259, // 140: stentor.v1.SetKafkaSinkRequest.sink:type_name -> stentor.v1.KafkaSink
-	15,  // 141: stentor.v1.PushToken.provider:type_name -> stentor.v1.PushProvider
-	471, // 142: stentor.v1.PushPreferences.level:type_name -> stentor.v1.PushLevel
-	266, // 143: stentor.v1.PushPreferences.quiet_hours:type_name -> stentor.v1.QuietHours
-	265, // 144: stentor.v1.PushSettings.preferences:type_name -> stentor.v1.PushPreferences
-	268, // 145: stentor.v1.PushSettings.devices:type_name -> stentor.v1.PushDevice
-	265, // 146: stentor.v1.PushSettings.conversation:type_name -> stentor.v1.PushPreferences
-	15,  // 147: stentor.v1.PushDevice.provider:type_name -> stentor.v1.PushProvider
-	265, // 148: stentor.v1.PushDevice.preferences:type_name -> stentor.v1.PushPreferences
-	264, // 149: stentor.v1.RegisterPushRequest.token:type_name -> stentor.v1.PushToken
-	265, // 150: stentor.v1.SetPushPreferencesRequest.preferences:type_name -> stentor.v1.PushPreferences
-	277, // 151: stentor.v1.ExplainPushResponse.devices:type_name -> stentor.v1.PushDecision
-	15,  // 152: stentor.v1.PushDecision.provider:type_name -> stentor.v1.PushProvider
-	278, // 153: stentor.v1.PushDecision.attempts:type_name -> stentor.v1.PushAttempt
-	278, // 154: stentor.v1.TestPushResponse.attempts:type_name -> stentor.v1.PushAttempt
-	288, // 155: stentor.v1.SetPushProvidersRequest.vapid:type_name -> stentor.v1.SetVapid
-	289, // 156: stentor.v1.SetPushProvidersRequest.apns:type_name -> stentor.v1.SetApns
-	290, // 157: stentor.v1.SetPushProvidersRequest.fcm:type_name -> stentor.v1.SetFcm
-	448, // 158: stentor.v1.SetPushProvidersRequest.translations:type_name -> stentor.v1.SetPushProvidersRequest.TranslationsEntry
-	449, // 159: stentor.v1.PushTexts.texts:type_name -> stentor.v1.PushTexts.TextsEntry
-	292, // 160: stentor.v1.PushProviders.web_push:type_name -> stentor.v1.WebPushProvider
-	293, // 161: stentor.v1.PushProviders.apns:type_name -> stentor.v1.ApnsProvider
-	294, // 162: stentor.v1.PushProviders.fcm:type_name -> stentor.v1.FcmProvider
-	293, // 163: stentor.v1.PushProviders.additional_apns:type_name -> stentor.v1.ApnsProvider
-	294, // 164: stentor.v1.PushProviders.additional_fcm:type_name -> stentor.v1.FcmProvider
-	450, // 165: stentor.v1.PushProviders.translations:type_name -> stentor.v1.PushProviders.TranslationsEntry
-	297, // 166: stentor.v1.SearchResponse.hits:type_name -> stentor.v1.SearchHit
-	456, // 167: stentor.v1.SearchHit.event:type_name -> stentor.v1.Event
-	298, // 168: stentor.v1.SearchHit.highlights:type_name -> stentor.v1.Highlight
-	298, // 169: stentor.v1.SearchHit.label_highlights:type_name -> stentor.v1.Highlight
-	302, // 170: stentor.v1.ChangeSearchRequest.languages:type_name -> stentor.v1.SearchLanguages
-	306, // 171: stentor.v1.ContentChecks.filters:type_name -> stentor.v1.WordFilter
-	308, // 172: stentor.v1.ContentChecks.hook:type_name -> stentor.v1.SendHook
-	16,  // 173: stentor.v1.WordFilter.action:type_name -> stentor.v1.FilterAction
-	306, // 174: stentor.v1.PutWordFilterRequest.filter:type_name -> stentor.v1.WordFilter
-	17,  // 175: stentor.v1.SendHook.on_failure:type_name -> stentor.v1.HookFailure
-	308, // 176: stentor.v1.SetSendHookRequest.hook:type_name -> stentor.v1.SendHook
-	18,  // 177: stentor.v1.ReportRequest.category:type_name -> stentor.v1.ReportCategory
-	18,  // 178: stentor.v1.Complaint.category:type_name -> stentor.v1.ReportCategory
-	19,  // 179: stentor.v1.Report.target:type_name -> stentor.v1.ReportTarget
-	313, // 180: stentor.v1.Report.complaints:type_name -> stentor.v1.Complaint
-	314, // 181: stentor.v1.Report.resolution:type_name -> stentor.v1.Resolution
-	20,  // 182: stentor.v1.Report.state:type_name -> stentor.v1.ReportedState
-	456, // 183: stentor.v1.Report.message:type_name -> stentor.v1.Event
-	19,  // 184: stentor.v1.ListReportsRequest.target:type_name -> stentor.v1.ReportTarget
-	18,  // 185: stentor.v1.ListReportsRequest.category:type_name -> stentor.v1.ReportCategory
-	315, // 186: stentor.v1.ListReportsResponse.reports:type_name -> stentor.v1.Report
-	315, // 187: stentor.v1.GetReportResponse.report:type_name -> stentor.v1.Report
-	456, // 188: stentor.v1.GetReportResponse.versions:type_name -> stentor.v1.Event
-	456, // 189: stentor.v1.GetReportResponse.context:type_name -> stentor.v1.Event
-	323, // 190: stentor.v1.ListAuditRecordsResponse.records:type_name -> stentor.v1.AuditRecord
-	21,  // 191: stentor.v1.CallState.mode:type_name -> stentor.v1.CallMode
-	329, // 192: stentor.v1.CallState.devices:type_name -> stentor.v1.CallDevice
-	328, // 193: stentor.v1.JoinCallResponse.call:type_name -> stentor.v1.CallState
-	333, // 194: stentor.v1.JoinCallResponse.ice_servers:type_name -> stentor.v1.IceServer
-	334, // 195: stentor.v1.JoinCallResponse.livekit:type_name -> stentor.v1.LiveKitAccess
-	328, // 196: stentor.v1.CallResponse.call:type_name -> stentor.v1.CallState
-	472, // 197: stentor.v1.CommitRequest.commit:type_name -> stentor.v1.CommitEvent
-	352, // 198: stentor.v1.ListGroupKeysResponse.users:type_name -> stentor.v1.UserKeys
-	353, // 199: stentor.v1.UserKeys.devices:type_name -> stentor.v1.DeviceKey
-	356, // 200: stentor.v1.ClaimKeyPackagesRequest.devices:type_name -> stentor.v1.DeviceKeyPackage
-	356, // 201: stentor.v1.ClaimKeyPackagesResponse.devices:type_name -> stentor.v1.DeviceKeyPackage
-	352, // 202: stentor.v1.GetKeysResponse.keys:type_name -> stentor.v1.UserKeys
-	353, // 203: stentor.v1.PublishKeysRequest.device:type_name -> stentor.v1.DeviceKey
-	367, // 204: stentor.v1.ListArchivePartsResponse.parts:type_name -> stentor.v1.ArchivePart
-	372, // 205: stentor.v1.ListExpiredCommitsResponse.commits:type_name -> stentor.v1.ExpiredCommit
-	473, // 206: stentor.v1.ReportMissingRequest.missing:type_name -> stentor.v1.SeqRange
-	378, // 207: stentor.v1.AskResendRequest.wanted:type_name -> stentor.v1.WantedEvents
-	473, // 208: stentor.v1.WantedEvents.seqs:type_name -> stentor.v1.SeqRange
-	384, // 209: stentor.v1.ListResendRequestsResponse.requests:type_name -> stentor.v1.ResendRequest
-	473, // 210: stentor.v1.ResendRequest.seqs:type_name -> stentor.v1.SeqRange
-	386, // 211: stentor.v1.PutCopiesRequest.copies:type_name -> stentor.v1.EventCopy
-	390, // 212: stentor.v1.GetCopiesResponse.batches:type_name -> stentor.v1.CopyBatch
-	378, // 213: stentor.v1.GetCopiesResponse.wanted:type_name -> stentor.v1.WantedEvents
-	473, // 214: stentor.v1.GetCopiesResponse.waiting:type_name -> stentor.v1.SeqRange
-	386, // 215: stentor.v1.CopyBatch.copies:type_name -> stentor.v1.EventCopy
-	22,  // 216: stentor.v1.Bot.scopes:type_name -> stentor.v1.BotScope
-	22,  // 217: stentor.v1.CreateBotRequest.scopes:type_name -> stentor.v1.BotScope
-	391, // 218: stentor.v1.BotWithToken.bot:type_name -> stentor.v1.Bot
-	391, // 219: stentor.v1.ListBotsResponse.bots:type_name -> stentor.v1.Bot
-	451, // 220: stentor.v1.ListBotsResponse.inboxes:type_name -> stentor.v1.ListBotsResponse.InboxesEntry
-	22,  // 221: stentor.v1.UpdateBotRequest.scopes:type_name -> stentor.v1.BotScope
-	406, // 222: stentor.v1.ListConversationBotsResponse.bots:type_name -> stentor.v1.ConversationBot
-	403, // 223: stentor.v1.ConversationBot.commands:type_name -> stentor.v1.BotCommand
-	391, // 224: stentor.v1.GetMeResponse.bot:type_name -> stentor.v1.Bot
-	403, // 225: stentor.v1.GetMeResponse.commands:type_name -> stentor.v1.BotCommand
-	402, // 226: stentor.v1.GetMeResponse.inbox:type_name -> stentor.v1.BotInbox
-	417, // 227: stentor.v1.GetUpdatesResponse.updates:type_name -> stentor.v1.BotUpdate
-	23,  // 228: stentor.v1.BotUpdate.kind:type_name -> stentor.v1.BotUpdateKind
-	468, // 229: stentor.v1.BotUpdate.conversation_kind:type_name -> stentor.v1.ConversationKind
-	456, // 230: stentor.v1.BotUpdate.event:type_name -> stentor.v1.Event
-	456, // 231: stentor.v1.BotUpdate.about:type_name -> stentor.v1.Event
-	438, // 232: stentor.v1.BotUpdate.payment:type_name -> stentor.v1.Payment
-	219, // 233: stentor.v1.BotUpdate.files:type_name -> stentor.v1.File
-	452, // 234: stentor.v1.BotUpdate.names:type_name -> stentor.v1.BotUpdate.NamesEntry
-	403, // 235: stentor.v1.SetCommandsRequest.commands:type_name -> stentor.v1.BotCommand
-	421, // 236: stentor.v1.SetBotWebhookRequest.allowed_updates:type_name -> stentor.v1.AllowedUpdates
-	431, // 237: stentor.v1.GetCardsResponse.cards:type_name -> stentor.v1.CardState
-	432, // 238: stentor.v1.CardState.tasks:type_name -> stentor.v1.TaskState
-	433, // 239: stentor.v1.CardState.attendees:type_name -> stentor.v1.Attendee
-	474, // 240: stentor.v1.CardState.own:type_name -> stentor.v1.Attendance
-	474, // 241: stentor.v1.Attendee.attendance:type_name -> stentor.v1.Attendance
-	474, // 242: stentor.v1.RespondRequest.attendance:type_name -> stentor.v1.Attendance
-	475, // 243: stentor.v1.Payment.status:type_name -> stentor.v1.PaymentStatus
-	438, // 244: stentor.v1.CheckoutResponse.payment:type_name -> stentor.v1.Payment
-	438, // 245: stentor.v1.ListPaymentsResponse.payments:type_name -> stentor.v1.Payment
-	287, // 246: stentor.v1.SetPushProvidersRequest.TranslationsEntry.value:type_name -> stentor.v1.PushTexts
-	287, // 247: stentor.v1.PushProviders.TranslationsEntry.value:type_name -> stentor.v1.PushTexts
-	402, // 248: stentor.v1.ListBotsResponse.InboxesEntry.value:type_name -> stentor.v1.BotInbox
-	476, // 249: stentor.v1.retry:extendee -> google.protobuf.MethodOptions
-	476, // 250: stentor.v1.frame:extendee -> google.protobuf.MethodOptions
-	0,   // 251: stentor.v1.retry:type_name -> stentor.v1.Retry
-	477, // 252: stentor.v1.Conversations.Create:input_type -> stentor.v1.CreateRequest
-	478, // 253: stentor.v1.Conversations.AddParticipant:input_type -> stentor.v1.ParticipantRequest
-	478, // 254: stentor.v1.Conversations.RemoveParticipant:input_type -> stentor.v1.ParticipantRequest
-	478, // 255: stentor.v1.Conversations.ChangeRole:input_type -> stentor.v1.ParticipantRequest
-	195, // 256: stentor.v1.Conversations.ChangeParticipants:input_type -> stentor.v1.ChangeParticipantsRequest
-	199, // 257: stentor.v1.Conversations.ListPublic:input_type -> stentor.v1.ListPublicRequest
-	479, // 258: stentor.v1.Conversations.Show:input_type -> stentor.v1.ShowRequest
-	480, // 259: stentor.v1.Conversations.List:input_type -> stentor.v1.ListRequest
-	179, // 260: stentor.v1.Conversations.Inbox:input_type -> stentor.v1.InboxRequest
-	184, // 261: stentor.v1.Conversations.Delete:input_type -> stentor.v1.DeleteConversationRequest
-	186, // 262: stentor.v1.Conversations.Clear:input_type -> stentor.v1.ClearRequest
-	481, // 263: stentor.v1.Conversations.ListParticipants:input_type -> stentor.v1.ListParticipantsRequest
-	482, // 264: stentor.v1.Conversations.Update:input_type -> stentor.v1.UpdateRequest
-	208, // 265: stentor.v1.Conversations.SetAvatar:input_type -> stentor.v1.SetConversationAvatarRequest
-	211, // 266: stentor.v1.Conversations.GetAvatar:input_type -> stentor.v1.GetConversationAvatarRequest
-	483, // 267: stentor.v1.Conversations.SetPermissions:input_type -> stentor.v1.SetPermissionsRequest
-	484, // 268: stentor.v1.Conversations.Restrict:input_type -> stentor.v1.RestrictRequest
-	485, // 269: stentor.v1.Conversations.ListBans:input_type -> stentor.v1.ListBansRequest
-	486, // 270: stentor.v1.Conversations.CreateLink:input_type -> stentor.v1.CreateLinkRequest
-	487, // 271: stentor.v1.Conversations.ListLinks:input_type -> stentor.v1.ListLinksRequest
-	488, // 272: stentor.v1.Conversations.RevokeLink:input_type -> stentor.v1.RevokeLinkRequest
-	489, // 273: stentor.v1.Conversations.Join:input_type -> stentor.v1.JoinRequest
-	490, // 274: stentor.v1.Conversations.ListApplicants:input_type -> stentor.v1.ListApplicantsRequest
-	491, // 275: stentor.v1.Conversations.AnswerApplicant:input_type -> stentor.v1.AnswerApplicantRequest
-	167, // 276: stentor.v1.Conversations.AnswerInvitation:input_type -> stentor.v1.AnswerInvitationRequest
-	169, // 277: stentor.v1.Conversations.WithdrawInvitation:input_type -> stentor.v1.WithdrawInvitationRequest
-	171, // 278: stentor.v1.Conversations.ListInvited:input_type -> stentor.v1.ListInvitedRequest
-	174, // 279: stentor.v1.Conversations.AnswerMessageRequest:input_type -> stentor.v1.AnswerMessageRequestRequest
-	492, // 280: stentor.v1.Conversations.Explain:input_type -> stentor.v1.ExplainRequest
-	467, // 281: stentor.v1.Messages.Send:input_type -> stentor.v1.Send
-	467, // 282: stentor.v1.Messages.SendStream:input_type -> stentor.v1.Send
-	191, // 283: stentor.v1.Messages.SendBatch:input_type -> stentor.v1.SendBatchRequest
-	193, // 284: stentor.v1.Messages.DeleteBatch:input_type -> stentor.v1.DeleteBatchRequest
-	493, // 285: stentor.v1.Messages.React:input_type -> stentor.v1.ReactRequest
-	494, // 286: stentor.v1.Messages.Edit:input_type -> stentor.v1.EditRequest
-	495, // 287: stentor.v1.Messages.Delete:input_type -> stentor.v1.DeleteRequest
-	188, // 288: stentor.v1.Messages.DeleteForMe:input_type -> stentor.v1.DeleteForMeRequest
-	496, // 289: stentor.v1.Messages.Signal:input_type -> stentor.v1.Signal
-	497, // 290: stentor.v1.Messages.Pin:input_type -> stentor.v1.PinRequest
-	176, // 291: stentor.v1.Messages.ListPins:input_type -> stentor.v1.ListPinsRequest
-	498, // 292: stentor.v1.Messages.Vote:input_type -> stentor.v1.VoteRequest
-	499, // 293: stentor.v1.Messages.EndPoll:input_type -> stentor.v1.EndPollRequest
-	25,  // 294: stentor.v1.Messages.ListReactions:input_type -> stentor.v1.ListReactionsRequest
-	500, // 295: stentor.v1.Messages.Schedule:input_type -> stentor.v1.ScheduleRequest
-	501, // 296: stentor.v1.Messages.Unschedule:input_type -> stentor.v1.UnscheduleRequest
-	502, // 297: stentor.v1.Messages.ListScheduled:input_type -> stentor.v1.ListScheduledRequest
-	503, // 298: stentor.v1.Messages.History:input_type -> stentor.v1.HistoryRequest
-	504, // 299: stentor.v1.Messages.ReadThread:input_type -> stentor.v1.ReadThreadRequest
-	505, // 300: stentor.v1.Messages.CountReceipts:input_type -> stentor.v1.CountReceiptsRequest
-	506, // 301: stentor.v1.Messages.GetSendState:input_type -> stentor.v1.SendStateRequest
-	28,  // 302: stentor.v1.Messages.Subscribe:input_type -> stentor.v1.SubscribeRequest
-	507, // 303: stentor.v1.Users.MoveCursors:input_type -> stentor.v1.MoveCursors
-	182, // 304: stentor.v1.Users.CountUnread:input_type -> stentor.v1.CountUnreadRequest
-	30,  // 305: stentor.v1.Users.ListDevices:input_type -> stentor.v1.ListDevicesRequest
-	35,  // 306: stentor.v1.Users.RemoveDevice:input_type -> stentor.v1.RemoveDeviceRequest
-	213, // 307: stentor.v1.Users.SignOut:input_type -> stentor.v1.SignOutRequest
-	215, // 308: stentor.v1.Users.CreateSignInCode:input_type -> stentor.v1.CreateSignInCodeRequest
-	33,  // 309: stentor.v1.Users.CreateDevicePassword:input_type -> stentor.v1.CreateDevicePasswordRequest
-	508, // 310: stentor.v1.Users.UpdateProfile:input_type -> stentor.v1.UpdateProfileRequest
-	509, // 311: stentor.v1.Users.GetProfiles:input_type -> stentor.v1.GetProfilesRequest
-	205, // 312: stentor.v1.Users.WatchProfiles:input_type -> stentor.v1.WatchProfilesRequest
-	202, // 313: stentor.v1.Users.Search:input_type -> stentor.v1.SearchUsersRequest
-	207, // 314: stentor.v1.Users.SetAvatar:input_type -> stentor.v1.SetUserAvatarRequest
-	210, // 315: stentor.v1.Users.GetAvatar:input_type -> stentor.v1.GetUserAvatarRequest
-	510, // 316: stentor.v1.Users.SetView:input_type -> stentor.v1.SetViewRequest
-	157, // 317: stentor.v1.Users.RequestContact:input_type -> stentor.v1.RequestContactRequest
-	158, // 318: stentor.v1.Users.AnswerContact:input_type -> stentor.v1.AnswerContactRequest
-	159, // 319: stentor.v1.Users.RemoveContact:input_type -> stentor.v1.RemoveContactRequest
-	161, // 320: stentor.v1.Users.ListContacts:input_type -> stentor.v1.ListContactsRequest
-	164, // 321: stentor.v1.Users.ListInvitations:input_type -> stentor.v1.ListInvitationsRequest
-	511, // 322: stentor.v1.Users.Block:input_type -> stentor.v1.BlockRequest
-	512, // 323: stentor.v1.Users.ListBlocked:input_type -> stentor.v1.ListBlockedRequest
-	513, // 324: stentor.v1.Presence.Get:input_type -> stentor.v1.GetPresenceRequest
-	514, // 325: stentor.v1.Presence.Set:input_type -> stentor.v1.SetPresenceRequest
-	513, // 326: stentor.v1.Presence.Watch:input_type -> stentor.v1.GetPresenceRequest
-	37,  // 327: stentor.v1.Gateways.Locate:input_type -> stentor.v1.LocateRequest
-	217, // 328: stentor.v1.Gateways.RedeemSignInCode:input_type -> stentor.v1.RedeemSignInCodeRequest
-	112, // 329: stentor.v1.Admin.Status:input_type -> stentor.v1.StatusRequest
-	121, // 330: stentor.v1.Admin.Shards:input_type -> stentor.v1.ShardsRequest
-	119, // 331: stentor.v1.Admin.Cordon:input_type -> stentor.v1.CordonRequest
-	123, // 332: stentor.v1.Admin.TransferLeader:input_type -> stentor.v1.TransferLeaderRequest
-	125, // 333: stentor.v1.Admin.VerifyLocal:input_type -> stentor.v1.VerifyLocalRequest
-	126, // 334: stentor.v1.Admin.Scrub:input_type -> stentor.v1.ScrubRequest
-	97,  // 335: stentor.v1.Admin.Upgrade:input_type -> stentor.v1.UpgradeRequest
-	100, // 336: stentor.v1.Admin.ListApps:input_type -> stentor.v1.ListAppsRequest
-	102, // 337: stentor.v1.Admin.PutApp:input_type -> stentor.v1.PutAppRequest
-	106, // 338: stentor.v1.Admin.RemoveApp:input_type -> stentor.v1.RemoveAppRequest
-	104, // 339: stentor.v1.Admin.FreezeApp:input_type -> stentor.v1.FreezeAppRequest
-	108, // 340: stentor.v1.Admin.Revoke:input_type -> stentor.v1.RevokeRequest
-	95,  // 341: stentor.v1.Admin.RotateGossipKey:input_type -> stentor.v1.RotateGossipKeyRequest
-	79,  // 342: stentor.v1.Admin.Rebalance:input_type -> stentor.v1.RebalanceRequest
-	82,  // 343: stentor.v1.Admin.MoveReplica:input_type -> stentor.v1.MoveReplicaRequest
-	84,  // 344: stentor.v1.Admin.SplitShard:input_type -> stentor.v1.SplitShardRequest
-	88,  // 345: stentor.v1.Admin.GetAutoSplit:input_type -> stentor.v1.GetAutoSplitRequest
-	89,  // 346: stentor.v1.Admin.SetAutoSplit:input_type -> stentor.v1.SetAutoSplitRequest
-	90,  // 347: stentor.v1.Admin.ChangeBroker:input_type -> stentor.v1.ChangeBrokerRequest
-	92,  // 348: stentor.v1.Admin.Rescue:input_type -> stentor.v1.RescueRequest
-	58,  // 349: stentor.v1.Admin.ReadShard:input_type -> stentor.v1.ReadShardRequest
-	65,  // 350: stentor.v1.Admin.AppendImported:input_type -> stentor.v1.AppendImportedRequest
-	61,  // 351: stentor.v1.Admin.Restore:input_type -> stentor.v1.RestoreRequest
-	67,  // 352: stentor.v1.Admin.NoteBackup:input_type -> stentor.v1.NoteBackupRequest
-	70,  // 353: stentor.v1.Admin.GetBackupState:input_type -> stentor.v1.GetBackupStateRequest
-	75,  // 354: stentor.v1.Admin.SetRestoreState:input_type -> stentor.v1.SetRestoreStateRequest
-	77,  // 355: stentor.v1.Admin.RestoreSettings:input_type -> stentor.v1.RestoreSettingsRequest
-	52,  // 356: stentor.v1.Admin.Hold:input_type -> stentor.v1.HoldRequest
-	54,  // 357: stentor.v1.Admin.Retention:input_type -> stentor.v1.RetentionRequest
-	56,  // 358: stentor.v1.Admin.EraseUser:input_type -> stentor.v1.EraseUserRequest
-	40,  // 359: stentor.v1.Admin.Preview:input_type -> stentor.v1.PreviewRequest
-	42,  // 360: stentor.v1.Admin.FindConversations:input_type -> stentor.v1.FindConversationsRequest
-	44,  // 361: stentor.v1.Admin.InspectConversation:input_type -> stentor.v1.InspectConversationRequest
-	47,  // 362: stentor.v1.Admin.InspectUser:input_type -> stentor.v1.InspectUserRequest
-	141, // 363: stentor.v1.Admin.GetSafeguards:input_type -> stentor.v1.GetSafeguardsRequest
-	142, // 364: stentor.v1.Admin.SetSafeguards:input_type -> stentor.v1.SetSafeguardsRequest
-	143, // 365: stentor.v1.Admin.SuspendUser:input_type -> stentor.v1.SuspendUserRequest
-	146, // 366: stentor.v1.Admin.ListSuspensions:input_type -> stentor.v1.ListSuspensionsRequest
-	148, // 367: stentor.v1.Admin.ListUsers:input_type -> stentor.v1.ListUsersRequest
-	316, // 368: stentor.v1.Admin.ListReports:input_type -> stentor.v1.ListReportsRequest
-	318, // 369: stentor.v1.Admin.CountReports:input_type -> stentor.v1.CountReportsRequest
-	320, // 370: stentor.v1.Admin.GetReport:input_type -> stentor.v1.GetReportRequest
-	322, // 371: stentor.v1.Admin.ResolveReport:input_type -> stentor.v1.ResolveReportRequest
-	324, // 372: stentor.v1.Admin.ListAuditRecords:input_type -> stentor.v1.ListAuditRecordsRequest
-	326, // 373: stentor.v1.Admin.SetAuditRetention:input_type -> stentor.v1.SetAuditRetentionRequest
-	151, // 374: stentor.v1.Admin.GetHold:input_type -> stentor.v1.GetHoldRequest
-	133, // 375: stentor.v1.Admin.GetAppConfig:input_type -> stentor.v1.GetAppConfigRequest
-	134, // 376: stentor.v1.Admin.SetAppConfig:input_type -> stentor.v1.SetAppConfigRequest
-	285, // 377: stentor.v1.Admin.GetPushProviders:input_type -> stentor.v1.GetPushProvidersRequest
-	286, // 378: stentor.v1.Admin.SetPushProviders:input_type -> stentor.v1.SetPushProvidersRequest
-	282, // 379: stentor.v1.Admin.GetPushDelivery:input_type -> stentor.v1.GetPushDeliveryRequest
-	283, // 380: stentor.v1.Admin.SetPushDelivery:input_type -> stentor.v1.SetPushDeliveryRequest
-	304, // 381: stentor.v1.Admin.GetContentChecks:input_type -> stentor.v1.GetContentChecksRequest
-	307, // 382: stentor.v1.Admin.PutWordFilter:input_type -> stentor.v1.PutWordFilterRequest
-	309, // 383: stentor.v1.Admin.SetSendHook:input_type -> stentor.v1.SetSendHookRequest
-	244, // 384: stentor.v1.Admin.CreateWebhook:input_type -> stentor.v1.CreateWebhookRequest
-	246, // 385: stentor.v1.Admin.ListWebhooks:input_type -> stentor.v1.ListWebhooksRequest
-	248, // 386: stentor.v1.Admin.UpdateWebhook:input_type -> stentor.v1.UpdateWebhookRequest
-	249, // 387: stentor.v1.Admin.RemoveWebhook:input_type -> stentor.v1.RemoveWebhookRequest
-	251, // 388: stentor.v1.Admin.RotateWebhookSecret:input_type -> stentor.v1.RotateWebhookSecretRequest
-	252, // 389: stentor.v1.Admin.TestWebhook:input_type -> stentor.v1.TestWebhookRequest
-	255, // 390: stentor.v1.Admin.ListDeadLetters:input_type -> stentor.v1.ListDeadLettersRequest
-	257, // 391: stentor.v1.Admin.ResolveDeadLetters:input_type -> stentor.v1.ResolveDeadLettersRequest
-	260, // 392: stentor.v1.Admin.GetKafkaSink:input_type -> stentor.v1.GetKafkaSinkRequest
-	262, // 393: stentor.v1.Admin.SetKafkaSink:input_type -> stentor.v1.SetKafkaSinkRequest
-	155, // 394: stentor.v1.Admin.GetAppUsage:input_type -> stentor.v1.GetAppUsageRequest
-	50,  // 395: stentor.v1.Admin.ListConnected:input_type -> stentor.v1.ListConnectedRequest
-	299, // 396: stentor.v1.Admin.GetSearchStatus:input_type -> stentor.v1.GetSearchStatusRequest
-	301, // 397: stentor.v1.Admin.ChangeSearch:input_type -> stentor.v1.ChangeSearchRequest
-	392, // 398: stentor.v1.Admin.CreateBot:input_type -> stentor.v1.CreateBotRequest
-	394, // 399: stentor.v1.Admin.ListBots:input_type -> stentor.v1.ListBotsRequest
-	396, // 400: stentor.v1.Admin.UpdateBot:input_type -> stentor.v1.UpdateBotRequest
-	397, // 401: stentor.v1.Admin.ReplaceBotToken:input_type -> stentor.v1.ReplaceBotTokenRequest
-	398, // 402: stentor.v1.Admin.RemoveBot:input_type -> stentor.v1.RemoveBotRequest
-	400, // 403: stentor.v1.Admin.GetBotAddress:input_type -> stentor.v1.GetBotAddressRequest
-	444, // 404: stentor.v1.Admin.SetPaymentProvider:input_type -> stentor.v1.SetPaymentProviderRequest
-	445, // 405: stentor.v1.Admin.GetPaymentProvider:input_type -> stentor.v1.GetPaymentProviderRequest
-	221, // 406: stentor.v1.Files.Get:input_type -> stentor.v1.GetFilesRequest
-	223, // 407: stentor.v1.Files.List:input_type -> stentor.v1.ListFilesRequest
-	225, // 408: stentor.v1.Files.Copy:input_type -> stentor.v1.CopyFileRequest
-	227, // 409: stentor.v1.Feed.CreateGroup:input_type -> stentor.v1.GroupTokenRequest
-	227, // 410: stentor.v1.Feed.ReplaceToken:input_type -> stentor.v1.GroupTokenRequest
-	229, // 411: stentor.v1.Feed.ListGroups:input_type -> stentor.v1.ListGroupsRequest
-	232, // 412: stentor.v1.Feed.ResetGroup:input_type -> stentor.v1.ResetGroupRequest
-	234, // 413: stentor.v1.Feed.DeleteGroup:input_type -> stentor.v1.DeleteGroupRequest
-	236, // 414: stentor.v1.Feed.Pull:input_type -> stentor.v1.PullRequest
-	238, // 415: stentor.v1.Feed.Ack:input_type -> stentor.v1.AckRequest
-	269, // 416: stentor.v1.Push.GetKey:input_type -> stentor.v1.GetPushKeyRequest
-	271, // 417: stentor.v1.Push.Register:input_type -> stentor.v1.RegisterPushRequest
-	272, // 418: stentor.v1.Push.Unregister:input_type -> stentor.v1.UnregisterPushRequest
-	273, // 419: stentor.v1.Push.GetSettings:input_type -> stentor.v1.GetPushSettingsRequest
-	274, // 420: stentor.v1.Push.SetPreferences:input_type -> stentor.v1.SetPushPreferencesRequest
-	275, // 421: stentor.v1.Push.Explain:input_type -> stentor.v1.ExplainPushRequest
-	279, // 422: stentor.v1.Push.Test:input_type -> stentor.v1.TestPushRequest
-	295, // 423: stentor.v1.Search.Messages:input_type -> stentor.v1.SearchRequest
-	311, // 424: stentor.v1.Moderation.Report:input_type -> stentor.v1.ReportRequest
-	330, // 425: stentor.v1.Calls.Start:input_type -> stentor.v1.StartCallRequest
-	331, // 426: stentor.v1.Calls.Join:input_type -> stentor.v1.JoinCallRequest
-	335, // 427: stentor.v1.Calls.Decline:input_type -> stentor.v1.DeclineCallRequest
-	336, // 428: stentor.v1.Calls.Leave:input_type -> stentor.v1.LeaveCallRequest
-	337, // 429: stentor.v1.Calls.End:input_type -> stentor.v1.EndCallRequest
-	338, // 430: stentor.v1.Calls.Renew:input_type -> stentor.v1.RenewCallRequest
-	339, // 431: stentor.v1.Calls.Get:input_type -> stentor.v1.GetCallRequest
-	341, // 432: stentor.v1.Encryption.Enable:input_type -> stentor.v1.EnableEncryptionRequest
-	342, // 433: stentor.v1.Encryption.Commit:input_type -> stentor.v1.CommitRequest
-	344, // 434: stentor.v1.Encryption.Annotate:input_type -> stentor.v1.AnnotateRequest
-	345, // 435: stentor.v1.Encryption.GetGroup:input_type -> stentor.v1.GetGroupRequest
-	347, // 436: stentor.v1.Encryption.GetWelcome:input_type -> stentor.v1.WelcomeRequest
-	347, // 437: stentor.v1.Encryption.ConfirmWelcome:input_type -> stentor.v1.WelcomeRequest
-	350, // 438: stentor.v1.Encryption.ListGroupKeys:input_type -> stentor.v1.ListGroupKeysRequest
-	354, // 439: stentor.v1.Encryption.ClaimKeyPackages:input_type -> stentor.v1.ClaimKeyPackagesRequest
-	357, // 440: stentor.v1.Encryption.GetKeys:input_type -> stentor.v1.GetKeysRequest
-	359, // 441: stentor.v1.Encryption.PublishKeys:input_type -> stentor.v1.PublishKeysRequest
-	361, // 442: stentor.v1.Encryption.ShareSecrets:input_type -> stentor.v1.ShareSecretsRequest
-	363, // 443: stentor.v1.Encryption.PutArchivePart:input_type -> stentor.v1.PutArchivePartRequest
-	365, // 444: stentor.v1.Encryption.ListArchiveParts:input_type -> stentor.v1.ListArchivePartsRequest
-	368, // 445: stentor.v1.Encryption.GetArchivePart:input_type -> stentor.v1.GetArchivePartRequest
-	370, // 446: stentor.v1.Encryption.ListExpiredCommits:input_type -> stentor.v1.ListExpiredCommitsRequest
-	373, // 447: stentor.v1.Encryption.GetDeletion:input_type -> stentor.v1.GetDeletionRequest
-	375, // 448: stentor.v1.Encryption.ReportMissing:input_type -> stentor.v1.ReportMissingRequest
-	377, // 449: stentor.v1.Encryption.AskResend:input_type -> stentor.v1.AskResendRequest
-	380, // 450: stentor.v1.Encryption.ListResendNotices:input_type -> stentor.v1.ListResendNoticesRequest
-	382, // 451: stentor.v1.Encryption.ListResendRequests:input_type -> stentor.v1.ListResendRequestsRequest
-	385, // 452: stentor.v1.Encryption.PutCopies:input_type -> stentor.v1.PutCopiesRequest
-	388, // 453: stentor.v1.Encryption.GetCopies:input_type -> stentor.v1.GetCopiesRequest
-	404, // 454: stentor.v1.Bots.ListInConversation:input_type -> stentor.v1.ListConversationBotsRequest
-	407, // 455: stentor.v1.Bots.PressButton:input_type -> stentor.v1.PressButtonRequest
-	408, // 456: stentor.v1.Bots.Invoke:input_type -> stentor.v1.InvokeRequest
-	410, // 457: stentor.v1.Bots.LaunchMiniApp:input_type -> stentor.v1.LaunchMiniAppRequest
-	412, // 458: stentor.v1.Bots.SendMiniAppResult:input_type -> stentor.v1.MiniAppResultRequest
-	413, // 459: stentor.v1.Bots.GetMe:input_type -> stentor.v1.GetMeRequest
-	415, // 460: stentor.v1.Bots.GetUpdates:input_type -> stentor.v1.GetUpdatesRequest
-	418, // 461: stentor.v1.Bots.SetCommands:input_type -> stentor.v1.SetCommandsRequest
-	420, // 462: stentor.v1.Bots.SetWebhook:input_type -> stentor.v1.SetBotWebhookRequest
-	423, // 463: stentor.v1.Bots.Answer:input_type -> stentor.v1.BotAnswerRequest
-	425, // 464: stentor.v1.Bots.StreamText:input_type -> stentor.v1.StreamTextRequest
-	427, // 465: stentor.v1.Bots.ResolveNumber:input_type -> stentor.v1.ResolveNumberRequest
-	429, // 466: stentor.v1.Cards.Get:input_type -> stentor.v1.GetCardsRequest
-	434, // 467: stentor.v1.Cards.ChangeTask:input_type -> stentor.v1.ChangeTaskRequest
-	435, // 468: stentor.v1.Cards.Respond:input_type -> stentor.v1.RespondRequest
-	436, // 469: stentor.v1.Cards.GetCalendarFile:input_type -> stentor.v1.GetCalendarFileRequest
-	439, // 470: stentor.v1.Payments.Checkout:input_type -> stentor.v1.CheckoutRequest
-	441, // 471: stentor.v1.Payments.Confirm:input_type -> stentor.v1.ConfirmCheckoutRequest
-	442, // 472: stentor.v1.Payments.List:input_type -> stentor.v1.ListPaymentsRequest
-	515, // 473: stentor.v1.Conversations.Create:output_type -> stentor.v1.CreateResponse
-	516, // 474: stentor.v1.Conversations.AddParticipant:output_type -> stentor.v1.ParticipantResponse
-	516, // 475: stentor.v1.Conversations.RemoveParticipant:output_type -> stentor.v1.ParticipantResponse
-	516, // 476: stentor.v1.Conversations.ChangeRole:output_type -> stentor.v1.ParticipantResponse
-	197, // 477: stentor.v1.Conversations.ChangeParticipants:output_type -> stentor.v1.BatchResponse
-	200, // 478: stentor.v1.Conversations.ListPublic:output_type -> stentor.v1.ListPublicResponse
-	463, // 479: stentor.v1.Conversations.Show:output_type -> stentor.v1.Conversation
-	517, // 480: stentor.v1.Conversations.List:output_type -> stentor.v1.ListResponse
-	180, // 481: stentor.v1.Conversations.Inbox:output_type -> stentor.v1.InboxResponse
-	185, // 482: stentor.v1.Conversations.Delete:output_type -> stentor.v1.DeleteConversationResponse
-	187, // 483: stentor.v1.Conversations.Clear:output_type -> stentor.v1.ClearResponse
-	518, // 484: stentor.v1.Conversations.ListParticipants:output_type -> stentor.v1.ListParticipantsResponse
-	519, // 485: stentor.v1.Conversations.Update:output_type -> stentor.v1.UpdateResponse
-	209, // 486: stentor.v1.Conversations.SetAvatar:output_type -> stentor.v1.SetAvatarResponse
-	212, // 487: stentor.v1.Conversations.GetAvatar:output_type -> stentor.v1.Avatar
-	519, // 488: stentor.v1.Conversations.SetPermissions:output_type -> stentor.v1.UpdateResponse
-	519, // 489: stentor.v1.Conversations.Restrict:output_type -> stentor.v1.UpdateResponse
-	520, // 490: stentor.v1.Conversations.ListBans:output_type -> stentor.v1.ListBansResponse
-	521, // 491: stentor.v1.Conversations.CreateLink:output_type -> stentor.v1.CreateLinkResponse
-	522, // 492: stentor.v1.Conversations.ListLinks:output_type -> stentor.v1.ListLinksResponse
-	519, // 493: stentor.v1.Conversations.RevokeLink:output_type -> stentor.v1.UpdateResponse
-	523, // 494: stentor.v1.Conversations.Join:output_type -> stentor.v1.JoinResponse
-	524, // 495: stentor.v1.Conversations.ListApplicants:output_type -> stentor.v1.ListApplicantsResponse
-	519, // 496: stentor.v1.Conversations.AnswerApplicant:output_type -> stentor.v1.UpdateResponse
-	168, // 497: stentor.v1.Conversations.AnswerInvitation:output_type -> stentor.v1.AnswerInvitationResponse
-	170, // 498: stentor.v1.Conversations.WithdrawInvitation:output_type -> stentor.v1.WithdrawInvitationResponse
-	172, // 499: stentor.v1.Conversations.ListInvited:output_type -> stentor.v1.ListInvitedResponse
-	175, // 500: stentor.v1.Conversations.AnswerMessageRequest:output_type -> stentor.v1.AnswerMessageRequestResponse
-	525, // 501: stentor.v1.Conversations.Explain:output_type -> stentor.v1.ExplainResponse
-	453, // 502: stentor.v1.Messages.Send:output_type -> stentor.v1.Sent
-	24,  // 503: stentor.v1.Messages.SendStream:output_type -> stentor.v1.SendAnswer
-	197, // 504: stentor.v1.Messages.SendBatch:output_type -> stentor.v1.BatchResponse
-	197, // 505: stentor.v1.Messages.DeleteBatch:output_type -> stentor.v1.BatchResponse
-	526, // 506: stentor.v1.Messages.React:output_type -> stentor.v1.RelateResponse
-	526, // 507: stentor.v1.Messages.Edit:output_type -> stentor.v1.RelateResponse
-	526, // 508: stentor.v1.Messages.Delete:output_type -> stentor.v1.RelateResponse
-	189, // 509: stentor.v1.Messages.DeleteForMe:output_type -> stentor.v1.DeleteForMeResponse
-	190, // 510: stentor.v1.Messages.Signal:output_type -> stentor.v1.SignalResponse
-	526, // 511: stentor.v1.Messages.Pin:output_type -> stentor.v1.RelateResponse
-	177, // 512: stentor.v1.Messages.ListPins:output_type -> stentor.v1.ListPinsResponse
-	526, // 513: stentor.v1.Messages.Vote:output_type -> stentor.v1.RelateResponse
-	526, // 514: stentor.v1.Messages.EndPoll:output_type -> stentor.v1.RelateResponse
-	26,  // 515: stentor.v1.Messages.ListReactions:output_type -> stentor.v1.ListReactionsResponse
-	527, // 516: stentor.v1.Messages.Schedule:output_type -> stentor.v1.ScheduleResponse
-	528, // 517: stentor.v1.Messages.Unschedule:output_type -> stentor.v1.UnscheduleResponse
-	529, // 518: stentor.v1.Messages.ListScheduled:output_type -> stentor.v1.ListScheduledResponse
-	530, // 519: stentor.v1.Messages.History:output_type -> stentor.v1.HistoryResponse
-	531, // 520: stentor.v1.Messages.ReadThread:output_type -> stentor.v1.ReadThreadResponse
-	532, // 521: stentor.v1.Messages.CountReceipts:output_type -> stentor.v1.CountReceiptsResponse
-	533, // 522: stentor.v1.Messages.GetSendState:output_type -> stentor.v1.SendStateResponse
-	29,  // 523: stentor.v1.Messages.Subscribe:output_type -> stentor.v1.SubscribeResponse
-	534, // 524: stentor.v1.Users.MoveCursors:output_type -> stentor.v1.CursorsMoved
-	183, // 525: stentor.v1.Users.CountUnread:output_type -> stentor.v1.UnreadTotal
-	31,  // 526: stentor.v1.Users.ListDevices:output_type -> stentor.v1.ListDevicesResponse
-	36,  // 527: stentor.v1.Users.RemoveDevice:output_type -> stentor.v1.RemoveDeviceResponse
-	214, // 528: stentor.v1.Users.SignOut:output_type -> stentor.v1.SignOutResponse
-	216, // 529: stentor.v1.Users.CreateSignInCode:output_type -> stentor.v1.CreateSignInCodeResponse
-	34,  // 530: stentor.v1.Users.CreateDevicePassword:output_type -> stentor.v1.CreateDevicePasswordResponse
-	535, // 531: stentor.v1.Users.UpdateProfile:output_type -> stentor.v1.UpdateProfileResponse
-	536, // 532: stentor.v1.Users.GetProfiles:output_type -> stentor.v1.GetProfilesResponse
-	206, // 533: stentor.v1.Users.WatchProfiles:output_type -> stentor.v1.WatchProfilesResponse
-	203, // 534: stentor.v1.Users.Search:output_type -> stentor.v1.SearchUsersResponse
-	209, // 535: stentor.v1.Users.SetAvatar:output_type -> stentor.v1.SetAvatarResponse
-	212, // 536: stentor.v1.Users.GetAvatar:output_type -> stentor.v1.Avatar
-	537, // 537: stentor.v1.Users.SetView:output_type -> stentor.v1.SetViewResponse
-	160, // 538: stentor.v1.Users.RequestContact:output_type -> stentor.v1.ContactResponse
-	160, // 539: stentor.v1.Users.AnswerContact:output_type -> stentor.v1.ContactResponse
-	160, // 540: stentor.v1.Users.RemoveContact:output_type -> stentor.v1.ContactResponse
-	162, // 541: stentor.v1.Users.ListContacts:output_type -> stentor.v1.ListContactsResponse
-	165, // 542: stentor.v1.Users.ListInvitations:output_type -> stentor.v1.ListInvitationsResponse
-	538, // 543: stentor.v1.Users.Block:output_type -> stentor.v1.BlockResponse
-	539, // 544: stentor.v1.Users.ListBlocked:output_type -> stentor.v1.ListBlockedResponse
-	540, // 545: stentor.v1.Presence.Get:output_type -> stentor.v1.GetPresenceResponse
-	541, // 546: stentor.v1.Presence.Set:output_type -> stentor.v1.SetPresenceResponse
-	540, // 547: stentor.v1.Presence.Watch:output_type -> stentor.v1.GetPresenceResponse
-	38,  // 548: stentor.v1.Gateways.Locate:output_type -> stentor.v1.LocateResponse
-	218, // 549: stentor.v1.Gateways.RedeemSignInCode:output_type -> stentor.v1.RedeemSignInCodeResponse
-	117, // 550: stentor.v1.Admin.Status:output_type -> stentor.v1.StatusResponse
-	122, // 551: stentor.v1.Admin.Shards:output_type -> stentor.v1.ShardsResponse
-	120, // 552: stentor.v1.Admin.Cordon:output_type -> stentor.v1.CordonResponse
-	124, // 553: stentor.v1.Admin.TransferLeader:output_type -> stentor.v1.TransferLeaderResponse
-	132, // 554: stentor.v1.Admin.VerifyLocal:output_type -> stentor.v1.VerifyLocalResponse
-	127, // 555: stentor.v1.Admin.Scrub:output_type -> stentor.v1.ScrubResponse
-	98,  // 556: stentor.v1.Admin.Upgrade:output_type -> stentor.v1.UpgradeResponse
-	101, // 557: stentor.v1.Admin.ListApps:output_type -> stentor.v1.ListAppsResponse
-	103, // 558: stentor.v1.Admin.PutApp:output_type -> stentor.v1.PutAppResponse
-	107, // 559: stentor.v1.Admin.RemoveApp:output_type -> stentor.v1.RemoveAppResponse
-	105, // 560: stentor.v1.Admin.FreezeApp:output_type -> stentor.v1.FreezeAppResponse
-	109, // 561: stentor.v1.Admin.Revoke:output_type -> stentor.v1.RevokeResponse
-	96,  // 562: stentor.v1.Admin.RotateGossipKey:output_type -> stentor.v1.RotateGossipKeyResponse
-	80,  // 563: stentor.v1.Admin.Rebalance:output_type -> stentor.v1.RebalanceResponse
-	83,  // 564: stentor.v1.Admin.MoveReplica:output_type -> stentor.v1.MoveReplicaResponse
-	85,  // 565: stentor.v1.Admin.SplitShard:output_type -> stentor.v1.SplitShardResponse
-	87,  // 566: stentor.v1.Admin.GetAutoSplit:output_type -> stentor.v1.AutoSplit
-	87,  // 567: stentor.v1.Admin.SetAutoSplit:output_type -> stentor.v1.AutoSplit
-	91,  // 568: stentor.v1.Admin.ChangeBroker:output_type -> stentor.v1.ChangeBrokerResponse
-	93,  // 569: stentor.v1.Admin.Rescue:output_type -> stentor.v1.RescueResponse
-	59,  // 570: stentor.v1.Admin.ReadShard:output_type -> stentor.v1.ReadShardResponse
-	66,  // 571: stentor.v1.Admin.AppendImported:output_type -> stentor.v1.AppendImportedResponse
-	64,  // 572: stentor.v1.Admin.Restore:output_type -> stentor.v1.RestoreResponse
-	68,  // 573: stentor.v1.Admin.NoteBackup:output_type -> stentor.v1.NoteBackupResponse
-	71,  // 574: stentor.v1.Admin.GetBackupState:output_type -> stentor.v1.GetBackupStateResponse
-	76,  // 575: stentor.v1.Admin.SetRestoreState:output_type -> stentor.v1.SetRestoreStateResponse
-	78,  // 576: stentor.v1.Admin.RestoreSettings:output_type -> stentor.v1.RestoreSettingsResponse
-	53,  // 577: stentor.v1.Admin.Hold:output_type -> stentor.v1.HoldResponse
-	55,  // 578: stentor.v1.Admin.Retention:output_type -> stentor.v1.RetentionResponse
-	57,  // 579: stentor.v1.Admin.EraseUser:output_type -> stentor.v1.EraseUserResponse
-	41,  // 580: stentor.v1.Admin.Preview:output_type -> stentor.v1.PreviewResponse
-	43,  // 581: stentor.v1.Admin.FindConversations:output_type -> stentor.v1.FindConversationsResponse
-	45,  // 582: stentor.v1.Admin.InspectConversation:output_type -> stentor.v1.InspectConversationResponse
-	48,  // 583: stentor.v1.Admin.InspectUser:output_type -> stentor.v1.InspectUserResponse
-	140, // 584: stentor.v1.Admin.GetSafeguards:output_type -> stentor.v1.Safeguards
-	140, // 585: stentor.v1.Admin.SetSafeguards:output_type -> stentor.v1.Safeguards
-	144, // 586: stentor.v1.Admin.SuspendUser:output_type -> stentor.v1.SuspendUserResponse
-	147, // 587: stentor.v1.Admin.ListSuspensions:output_type -> stentor.v1.ListSuspensionsResponse
-	149, // 588: stentor.v1.Admin.ListUsers:output_type -> stentor.v1.ListUsersResponse
-	317, // 589: stentor.v1.Admin.ListReports:output_type -> stentor.v1.ListReportsResponse
-	319, // 590: stentor.v1.Admin.CountReports:output_type -> stentor.v1.CountReportsResponse
-	321, // 591: stentor.v1.Admin.GetReport:output_type -> stentor.v1.GetReportResponse
-	315, // 592: stentor.v1.Admin.ResolveReport:output_type -> stentor.v1.Report
-	325, // 593: stentor.v1.Admin.ListAuditRecords:output_type -> stentor.v1.ListAuditRecordsResponse
-	327, // 594: stentor.v1.Admin.SetAuditRetention:output_type -> stentor.v1.SetAuditRetentionResponse
-	152, // 595: stentor.v1.Admin.GetHold:output_type -> stentor.v1.GetHoldResponse
-	135, // 596: stentor.v1.Admin.GetAppConfig:output_type -> stentor.v1.AppConfig
-	135, // 597: stentor.v1.Admin.SetAppConfig:output_type -> stentor.v1.AppConfig
-	291, // 598: stentor.v1.Admin.GetPushProviders:output_type -> stentor.v1.PushProviders
-	291, // 599: stentor.v1.Admin.SetPushProviders:output_type -> stentor.v1.PushProviders
-	284, // 600: stentor.v1.Admin.GetPushDelivery:output_type -> stentor.v1.PushDelivery
-	284, // 601: stentor.v1.Admin.SetPushDelivery:output_type -> stentor.v1.PushDelivery
-	305, // 602: stentor.v1.Admin.GetContentChecks:output_type -> stentor.v1.ContentChecks
-	305, // 603: stentor.v1.Admin.PutWordFilter:output_type -> stentor.v1.ContentChecks
-	310, // 604: stentor.v1.Admin.SetSendHook:output_type -> stentor.v1.SetSendHookResponse
-	245, // 605: stentor.v1.Admin.CreateWebhook:output_type -> stentor.v1.WebhookWithSecret
-	247, // 606: stentor.v1.Admin.ListWebhooks:output_type -> stentor.v1.ListWebhooksResponse
-	242, // 607: stentor.v1.Admin.UpdateWebhook:output_type -> stentor.v1.Webhook
-	250, // 608: stentor.v1.Admin.RemoveWebhook:output_type -> stentor.v1.RemoveWebhookResponse
-	245, // 609: stentor.v1.Admin.RotateWebhookSecret:output_type -> stentor.v1.WebhookWithSecret
-	253, // 610: stentor.v1.Admin.TestWebhook:output_type -> stentor.v1.TestWebhookResponse
-	256, // 611: stentor.v1.Admin.ListDeadLetters:output_type -> stentor.v1.ListDeadLettersResponse
-	258, // 612: stentor.v1.Admin.ResolveDeadLetters:output_type -> stentor.v1.ResolveDeadLettersResponse
-	261, // 613: stentor.v1.Admin.GetKafkaSink:output_type -> stentor.v1.GetKafkaSinkResponse
-	263, // 614: stentor.v1.Admin.SetKafkaSink:output_type -> stentor.v1.SetKafkaSinkResponse
-	156, // 615: stentor.v1.Admin.GetAppUsage:output_type -> stentor.v1.AppUsage
-	51,  // 616: stentor.v1.Admin.ListConnected:output_type -> stentor.v1.ListConnectedResponse
-	300, // 617: stentor.v1.Admin.GetSearchStatus:output_type -> stentor.v1.SearchStatus
-	303, // 618: stentor.v1.Admin.ChangeSearch:output_type -> stentor.v1.ChangeSearchResponse
-	393, // 619: stentor.v1.Admin.CreateBot:output_type -> stentor.v1.BotWithToken
-	395, // 620: stentor.v1.Admin.ListBots:output_type -> stentor.v1.ListBotsResponse
-	391, // 621: stentor.v1.Admin.UpdateBot:output_type -> stentor.v1.Bot
-	393, // 622: stentor.v1.Admin.ReplaceBotToken:output_type -> stentor.v1.BotWithToken
-	399, // 623: stentor.v1.Admin.RemoveBot:output_type -> stentor.v1.RemoveBotResponse
-	401, // 624: stentor.v1.Admin.GetBotAddress:output_type -> stentor.v1.BotAddress
-	446, // 625: stentor.v1.Admin.SetPaymentProvider:output_type -> stentor.v1.PaymentProvider
-	446, // 626: stentor.v1.Admin.GetPaymentProvider:output_type -> stentor.v1.PaymentProvider
-	222, // 627: stentor.v1.Files.Get:output_type -> stentor.v1.GetFilesResponse
-	224, // 628: stentor.v1.Files.List:output_type -> stentor.v1.ListFilesResponse
-	219, // 629: stentor.v1.Files.Copy:output_type -> stentor.v1.File
-	228, // 630: stentor.v1.Feed.CreateGroup:output_type -> stentor.v1.GroupTokenResponse
-	228, // 631: stentor.v1.Feed.ReplaceToken:output_type -> stentor.v1.GroupTokenResponse
-	230, // 632: stentor.v1.Feed.ListGroups:output_type -> stentor.v1.ListGroupsResponse
-	233, // 633: stentor.v1.Feed.ResetGroup:output_type -> stentor.v1.ResetGroupResponse
-	235, // 634: stentor.v1.Feed.DeleteGroup:output_type -> stentor.v1.DeleteGroupResponse
-	237, // 635: stentor.v1.Feed.Pull:output_type -> stentor.v1.PullResponse
-	239, // 636: stentor.v1.Feed.Ack:output_type -> stentor.v1.AckResponse
-	270, // 637: stentor.v1.Push.GetKey:output_type -> stentor.v1.GetPushKeyResponse
-	267, // 638: stentor.v1.Push.Register:output_type -> stentor.v1.PushSettings
-	267, // 639: stentor.v1.Push.Unregister:output_type -> stentor.v1.PushSettings
-	267, // 640: stentor.v1.Push.GetSettings:output_type -> stentor.v1.PushSettings
-	267, // 641: stentor.v1.Push.SetPreferences:output_type -> stentor.v1.PushSettings
-	276, // 642: stentor.v1.Push.Explain:output_type -> stentor.v1.ExplainPushResponse
-	280, // 643: stentor.v1.Push.Test:output_type -> stentor.v1.TestPushResponse
-	296, // 644: stentor.v1.Search.Messages:output_type -> stentor.v1.SearchResponse
-	312, // 645: stentor.v1.Moderation.Report:output_type -> stentor.v1.ReportResponse
-	332, // 646: stentor.v1.Calls.Start:output_type -> stentor.v1.JoinCallResponse
-	332, // 647: stentor.v1.Calls.Join:output_type -> stentor.v1.JoinCallResponse
-	340, // 648: stentor.v1.Calls.Decline:output_type -> stentor.v1.CallResponse
-	340, // 649: stentor.v1.Calls.Leave:output_type -> stentor.v1.CallResponse
-	340, // 650: stentor.v1.Calls.End:output_type -> stentor.v1.CallResponse
-	332, // 651: stentor.v1.Calls.Renew:output_type -> stentor.v1.JoinCallResponse
-	340, // 652: stentor.v1.Calls.Get:output_type -> stentor.v1.CallResponse
-	519, // 653: stentor.v1.Encryption.Enable:output_type -> stentor.v1.UpdateResponse
-	343, // 654: stentor.v1.Encryption.Commit:output_type -> stentor.v1.CommitResponse
-	526, // 655: stentor.v1.Encryption.Annotate:output_type -> stentor.v1.RelateResponse
-	346, // 656: stentor.v1.Encryption.GetGroup:output_type -> stentor.v1.GetGroupResponse
-	348, // 657: stentor.v1.Encryption.GetWelcome:output_type -> stentor.v1.GetWelcomeResponse
-	349, // 658: stentor.v1.Encryption.ConfirmWelcome:output_type -> stentor.v1.ConfirmWelcomeResponse
-	351, // 659: stentor.v1.Encryption.ListGroupKeys:output_type -> stentor.v1.ListGroupKeysResponse
-	355, // 660: stentor.v1.Encryption.ClaimKeyPackages:output_type -> stentor.v1.ClaimKeyPackagesResponse
-	358, // 661: stentor.v1.Encryption.GetKeys:output_type -> stentor.v1.GetKeysResponse
-	360, // 662: stentor.v1.Encryption.PublishKeys:output_type -> stentor.v1.PublishKeysResponse
-	362, // 663: stentor.v1.Encryption.ShareSecrets:output_type -> stentor.v1.ShareSecretsResponse
-	364, // 664: stentor.v1.Encryption.PutArchivePart:output_type -> stentor.v1.PutArchivePartResponse
-	366, // 665: stentor.v1.Encryption.ListArchiveParts:output_type -> stentor.v1.ListArchivePartsResponse
-	369, // 666: stentor.v1.Encryption.GetArchivePart:output_type -> stentor.v1.GetArchivePartResponse
-	371, // 667: stentor.v1.Encryption.ListExpiredCommits:output_type -> stentor.v1.ListExpiredCommitsResponse
-	374, // 668: stentor.v1.Encryption.GetDeletion:output_type -> stentor.v1.GetDeletionResponse
-	376, // 669: stentor.v1.Encryption.ReportMissing:output_type -> stentor.v1.ReportMissingResponse
-	379, // 670: stentor.v1.Encryption.AskResend:output_type -> stentor.v1.AskResendResponse
-	381, // 671: stentor.v1.Encryption.ListResendNotices:output_type -> stentor.v1.ListResendNoticesResponse
-	383, // 672: stentor.v1.Encryption.ListResendRequests:output_type -> stentor.v1.ListResendRequestsResponse
-	387, // 673: stentor.v1.Encryption.PutCopies:output_type -> stentor.v1.PutCopiesResponse
-	389, // 674: stentor.v1.Encryption.GetCopies:output_type -> stentor.v1.GetCopiesResponse
-	405, // 675: stentor.v1.Bots.ListInConversation:output_type -> stentor.v1.ListConversationBotsResponse
-	409, // 676: stentor.v1.Bots.PressButton:output_type -> stentor.v1.QueuedUpdate
-	409, // 677: stentor.v1.Bots.Invoke:output_type -> stentor.v1.QueuedUpdate
-	411, // 678: stentor.v1.Bots.LaunchMiniApp:output_type -> stentor.v1.LaunchMiniAppResponse
-	409, // 679: stentor.v1.Bots.SendMiniAppResult:output_type -> stentor.v1.QueuedUpdate
-	414, // 680: stentor.v1.Bots.GetMe:output_type -> stentor.v1.GetMeResponse
-	416, // 681: stentor.v1.Bots.GetUpdates:output_type -> stentor.v1.GetUpdatesResponse
-	419, // 682: stentor.v1.Bots.SetCommands:output_type -> stentor.v1.SetCommandsResponse
-	422, // 683: stentor.v1.Bots.SetWebhook:output_type -> stentor.v1.SetBotWebhookResponse
-	424, // 684: stentor.v1.Bots.Answer:output_type -> stentor.v1.BotAnswerResponse
-	426, // 685: stentor.v1.Bots.StreamText:output_type -> stentor.v1.StreamTextResponse
-	428, // 686: stentor.v1.Bots.ResolveNumber:output_type -> stentor.v1.ResolveNumberResponse
-	430, // 687: stentor.v1.Cards.Get:output_type -> stentor.v1.GetCardsResponse
-	526, // 688: stentor.v1.Cards.ChangeTask:output_type -> stentor.v1.RelateResponse
-	526, // 689: stentor.v1.Cards.Respond:output_type -> stentor.v1.RelateResponse
-	437, // 690: stentor.v1.Cards.GetCalendarFile:output_type -> stentor.v1.CalendarFile
-	440, // 691: stentor.v1.Payments.Checkout:output_type -> stentor.v1.CheckoutResponse
-	438, // 692: stentor.v1.Payments.Confirm:output_type -> stentor.v1.Payment
-	443, // 693: stentor.v1.Payments.List:output_type -> stentor.v1.ListPaymentsResponse
-	473, // [473:694] is the sub-list for method output_type
-	252, // [252:473] is the sub-list for method input_type
-	251, // [251:252] is the sub-list for extension type_name
-	249, // [249:251] is the sub-list for extension extendee
-	0,   // [0:249] is the sub-list for field type_name
+	94,  // 40: stentor.v1.SetRegionsRequest.leaders:type_name -> stentor.v1.RegionList
+	98,  // 41: stentor.v1.RescueResponse.shards:type_name -> stentor.v1.RescuedShard
+	3,   // 42: stentor.v1.UpgradeRequest.action:type_name -> stentor.v1.UpgradeAction
+	103, // 43: stentor.v1.UpgradeResponse.nodes:type_name -> stentor.v1.UpgradeNode
+	114, // 44: stentor.v1.ListAppsResponse.apps:type_name -> stentor.v1.App
+	114, // 45: stentor.v1.PutAppRequest.app:type_name -> stentor.v1.App
+	115, // 46: stentor.v1.App.keys:type_name -> stentor.v1.SigningKey
+	118, // 47: stentor.v1.NodeStatus.disk:type_name -> stentor.v1.DiskStatus
+	122, // 48: stentor.v1.NodeStatus.faults:type_name -> stentor.v1.NodeFault
+	120, // 49: stentor.v1.ShardStatus.replicas:type_name -> stentor.v1.ReplicaStatus
+	117, // 50: stentor.v1.StatusResponse.nodes:type_name -> stentor.v1.NodeStatus
+	119, // 51: stentor.v1.StatusResponse.shards:type_name -> stentor.v1.ShardStatus
+	92,  // 52: stentor.v1.StatusResponse.regions:type_name -> stentor.v1.Regions
+	119, // 53: stentor.v1.ShardsResponse.shards:type_name -> stentor.v1.ShardStatus
+	118, // 54: stentor.v1.ShardsResponse.disk:type_name -> stentor.v1.DiskStatus
+	133, // 55: stentor.v1.VerifyLocalRequest.at:type_name -> stentor.v1.ShardPosition
+	133, // 56: stentor.v1.ScrubRequest.at:type_name -> stentor.v1.ShardPosition
+	132, // 57: stentor.v1.ScrubResponse.brokers:type_name -> stentor.v1.ScrubBacklog
+	134, // 58: stentor.v1.VerifyLocalResponse.replicas:type_name -> stentor.v1.ReplicaReport
+	135, // 59: stentor.v1.VerifyLocalResponse.problems:type_name -> stentor.v1.Problem
+	139, // 60: stentor.v1.SetAppConfigRequest.config:type_name -> stentor.v1.AppConfig
+	141, // 61: stentor.v1.AppConfig.policy:type_name -> stentor.v1.Policy
+	142, // 62: stentor.v1.AppConfig.tokens:type_name -> stentor.v1.TokenRules
+	143, // 63: stentor.v1.AppConfig.limits:type_name -> stentor.v1.AppLimits
+	140, // 64: stentor.v1.AppConfig.encryption:type_name -> stentor.v1.EncryptionPolicy
+	468, // 65: stentor.v1.EncryptionPolicy.mode:type_name -> stentor.v1.EncryptionMode
+	4,   // 66: stentor.v1.Policy.add_users:type_name -> stentor.v1.Reach
+	4,   // 67: stentor.v1.Policy.direct_messages:type_name -> stentor.v1.Reach
+	469, // 68: stentor.v1.Policy.list_subscribers:type_name -> stentor.v1.Role
+	469, // 69: stentor.v1.Policy.mention_everybody:type_name -> stentor.v1.Role
+	451, // 70: stentor.v1.Policy.devices_per_kind:type_name -> stentor.v1.Policy.DevicesPerKindEntry
+	8,   // 71: stentor.v1.Policy.directory:type_name -> stentor.v1.Directory
+	157, // 72: stentor.v1.Policy.user_rates:type_name -> stentor.v1.Rates
+	5,   // 73: stentor.v1.AppLimits.preset:type_name -> stentor.v1.RatePreset
+	157, // 74: stentor.v1.AppLimits.user_rates:type_name -> stentor.v1.Rates
+	157, // 75: stentor.v1.AppLimits.app_rates:type_name -> stentor.v1.Rates
+	157, // 76: stentor.v1.AppLimits.bot_rates:type_name -> stentor.v1.Rates
+	149, // 77: stentor.v1.SuspendUserResponse.suspension:type_name -> stentor.v1.Suspension
+	149, // 78: stentor.v1.ListSuspensionsResponse.suspensions:type_name -> stentor.v1.Suspension
+	154, // 79: stentor.v1.ListUsersResponse.users:type_name -> stentor.v1.ListedUser
+	470, // 80: stentor.v1.ListedUser.profile:type_name -> stentor.v1.Profile
+	149, // 81: stentor.v1.ListedUser.suspension:type_name -> stentor.v1.Suspension
+	158, // 82: stentor.v1.Rates.sends:type_name -> stentor.v1.RateLimit
+	158, // 83: stentor.v1.Rates.send_bytes:type_name -> stentor.v1.RateLimit
+	158, // 84: stentor.v1.Rates.signals:type_name -> stentor.v1.RateLimit
+	158, // 85: stentor.v1.Rates.calls:type_name -> stentor.v1.RateLimit
+	158, // 86: stentor.v1.Rates.creations:type_name -> stentor.v1.RateLimit
+	158, // 87: stentor.v1.Rates.additions:type_name -> stentor.v1.RateLimit
+	158, // 88: stentor.v1.Rates.sessions:type_name -> stentor.v1.RateLimit
+	6,   // 89: stentor.v1.ListContactsRequest.state:type_name -> stentor.v1.ContactState
+	167, // 90: stentor.v1.ListContactsResponse.contacts:type_name -> stentor.v1.Contact
+	6,   // 91: stentor.v1.Contact.state:type_name -> stentor.v1.ContactState
+	170, // 92: stentor.v1.ListInvitationsResponse.invitations:type_name -> stentor.v1.ReceivedInvitation
+	177, // 93: stentor.v1.ListInvitedResponse.users:type_name -> stentor.v1.InvitedUser
+	469, // 94: stentor.v1.InvitedUser.role:type_name -> stentor.v1.Role
+	182, // 95: stentor.v1.ListPinsResponse.pins:type_name -> stentor.v1.PinnedMessage
+	185, // 96: stentor.v1.InboxResponse.entries:type_name -> stentor.v1.InboxEntry
+	187, // 97: stentor.v1.InboxResponse.unread:type_name -> stentor.v1.UnreadTotal
+	467, // 98: stentor.v1.InboxEntry.conversation:type_name -> stentor.v1.Conversation
+	460, // 99: stentor.v1.InboxEntry.last_message:type_name -> stentor.v1.Event
+	460, // 100: stentor.v1.InboxEntry.last_call:type_name -> stentor.v1.Event
+	196, // 101: stentor.v1.SendBatchRequest.sends:type_name -> stentor.v1.BatchSend
+	471, // 102: stentor.v1.BatchSend.message:type_name -> stentor.v1.Send
+	198, // 103: stentor.v1.DeleteBatchRequest.messages:type_name -> stentor.v1.BatchDelete
+	200, // 104: stentor.v1.ChangeParticipantsRequest.changes:type_name -> stentor.v1.ParticipantChange
+	7,   // 105: stentor.v1.ParticipantChange.action:type_name -> stentor.v1.ParticipantAction
+	469, // 106: stentor.v1.ParticipantChange.role:type_name -> stentor.v1.Role
+	202, // 107: stentor.v1.BatchResponse.results:type_name -> stentor.v1.BatchResult
+	461, // 108: stentor.v1.BatchResult.refusal:type_name -> stentor.v1.Refusal
+	205, // 109: stentor.v1.ListPublicResponse.conversations:type_name -> stentor.v1.PublicConversation
+	472, // 110: stentor.v1.PublicConversation.kind:type_name -> stentor.v1.ConversationKind
+	208, // 111: stentor.v1.SearchUsersResponse.users:type_name -> stentor.v1.FoundUser
+	473, // 112: stentor.v1.WatchProfilesResponse.profiles:type_name -> stentor.v1.UserProfile
+	474, // 113: stentor.v1.File.kind:type_name -> stentor.v1.FileKind
+	224, // 114: stentor.v1.File.key:type_name -> stentor.v1.FileKey
+	223, // 115: stentor.v1.GetFilesResponse.files:type_name -> stentor.v1.File
+	474, // 116: stentor.v1.ListFilesRequest.kinds:type_name -> stentor.v1.FileKind
+	223, // 117: stentor.v1.ListFilesResponse.files:type_name -> stentor.v1.File
+	9,   // 118: stentor.v1.FeedEntry.kind:type_name -> stentor.v1.FeedEntryKind
+	472, // 119: stentor.v1.FeedEntry.conversation_kind:type_name -> stentor.v1.ConversationKind
+	460, // 120: stentor.v1.FeedEntry.event:type_name -> stentor.v1.Event
+	235, // 121: stentor.v1.ListGroupsResponse.groups:type_name -> stentor.v1.ConsumerStatus
+	235, // 122: stentor.v1.ListGroupsResponse.built_in:type_name -> stentor.v1.ConsumerStatus
+	10,  // 123: stentor.v1.ResetGroupRequest.to:type_name -> stentor.v1.FeedStart
+	230, // 124: stentor.v1.PullResponse.entries:type_name -> stentor.v1.FeedEntry
+	472, // 125: stentor.v1.DeliveryFilter.conversation_kinds:type_name -> stentor.v1.ConversationKind
+	244, // 126: stentor.v1.WebhookSettings.filter:type_name -> stentor.v1.DeliveryFilter
+	245, // 127: stentor.v1.Webhook.settings:type_name -> stentor.v1.WebhookSettings
+	11,  // 128: stentor.v1.Webhook.state:type_name -> stentor.v1.WebhookState
+	247, // 129: stentor.v1.Webhook.status:type_name -> stentor.v1.DeliveryStatus
+	245, // 130: stentor.v1.CreateWebhookRequest.settings:type_name -> stentor.v1.WebhookSettings
+	246, // 131: stentor.v1.WebhookWithSecret.webhook:type_name -> stentor.v1.Webhook
+	246, // 132: stentor.v1.ListWebhooksResponse.webhooks:type_name -> stentor.v1.Webhook
+	245, // 133: stentor.v1.UpdateWebhookRequest.settings:type_name -> stentor.v1.WebhookSettings
+	9,   // 134: stentor.v1.DeadLetter.kind:type_name -> stentor.v1.FeedEntryKind
+	258, // 135: stentor.v1.ListDeadLettersResponse.dead_letters:type_name -> stentor.v1.DeadLetter
+	12,  // 136: stentor.v1.ResolveDeadLettersRequest.action:type_name -> stentor.v1.DeadLetterAction
+	244, // 137: stentor.v1.KafkaSink.filter:type_name -> stentor.v1.DeliveryFilter
+	13,  // 138: stentor.v1.KafkaSink.sasl:type_name -> stentor.v1.SaslMechanism
+	14,  // 139: stentor.v1.KafkaSink.compression:type_name -> stentor.v1.KafkaCompression
+	263, // 140: stentor.v1.GetKafkaSinkResponse.sink:type_name -> stentor.v1.KafkaSink
+	247, // 141: stentor.v1.GetKafkaSinkResponse.status:type_name -> stentor.v1.DeliveryStatus
+	263, // 142: stentor.v1.SetKafkaSinkRequest.sink:type_name -> stentor.v1.KafkaSink
+	15,  // 143: stentor.v1.PushToken.provider:type_name -> stentor.v1.PushProvider
+	475, // 144: stentor.v1.PushPreferences.level:type_name -> stentor.v1.PushLevel
+	270, // 145: stentor.v1.PushPreferences.quiet_hours:type_name -> stentor.v1.QuietHours
+	269, // 146: stentor.v1.PushSettings.preferences:type_name -> stentor.v1.PushPreferences
+	272, // 147: stentor.v1.PushSettings.devices:type_name -> stentor.v1.PushDevice
+	269, // 148: stentor.v1.PushSettings.conversation:type_name -> stentor.v1.PushPreferences
+	15,  // 149: stentor.v1.PushDevice.provider:type_name -> stentor.v1.PushProvider
+	269, // 150: stentor.v1.PushDevice.preferences:type_name -> stentor.v1.PushPreferences
+	268, // 151: stentor.v1.RegisterPushRequest.token:type_name -> stentor.v1.PushToken
+	269, // 152: stentor.v1.SetPushPreferencesRequest.preferences:type_name -> stentor.v1.PushPreferences
+	281, // 153: stentor.v1.ExplainPushResponse.devices:type_name -> stentor.v1.PushDecision
+	15,  // 154: stentor.v1.PushDecision.provider:type_name -> stentor.v1.PushProvider
+	282, // 155: stentor.v1.PushDecision.attempts:type_name -> stentor.v1.PushAttempt
+	282, // 156: stentor.v1.TestPushResponse.attempts:type_name -> stentor.v1.PushAttempt
+	292, // 157: stentor.v1.SetPushProvidersRequest.vapid:type_name -> stentor.v1.SetVapid
+	293, // 158: stentor.v1.SetPushProvidersRequest.apns:type_name -> stentor.v1.SetApns
+	294, // 159: stentor.v1.SetPushProvidersRequest.fcm:type_name -> stentor.v1.SetFcm
+	452, // 160: stentor.v1.SetPushProvidersRequest.translations:type_name -> stentor.v1.SetPushProvidersRequest.TranslationsEntry
+	453, // 161: stentor.v1.PushTexts.texts:type_name -> stentor.v1.PushTexts.TextsEntry
+	296, // 162: stentor.v1.PushProviders.web_push:type_name -> stentor.v1.WebPushProvider
+	297, // 163: stentor.v1.PushProviders.apns:type_name -> stentor.v1.ApnsProvider
+	298, // 164: stentor.v1.PushProviders.fcm:type_name -> stentor.v1.FcmProvider
+	297, // 165: stentor.v1.PushProviders.additional_apns:type_name -> stentor.v1.ApnsProvider
+	298, // 166: stentor.v1.PushProviders.additional_fcm:type_name -> stentor.v1.FcmProvider
+	454, // 167: stentor.v1.PushProviders.translations:type_name -> stentor.v1.PushProviders.TranslationsEntry
+	301, // 168: stentor.v1.SearchResponse.hits:type_name -> stentor.v1.SearchHit
+	460, // 169: stentor.v1.SearchHit.event:type_name -> stentor.v1.Event
+	302, // 170: stentor.v1.SearchHit.highlights:type_name -> stentor.v1.Highlight
+	302, // 171: stentor.v1.SearchHit.label_highlights:type_name -> stentor.v1.Highlight
+	306, // 172: stentor.v1.ChangeSearchRequest.languages:type_name -> stentor.v1.SearchLanguages
+	310, // 173: stentor.v1.ContentChecks.filters:type_name -> stentor.v1.WordFilter
+	312, // 174: stentor.v1.ContentChecks.hook:type_name -> stentor.v1.SendHook
+	16,  // 175: stentor.v1.WordFilter.action:type_name -> stentor.v1.FilterAction
+	310, // 176: stentor.v1.PutWordFilterRequest.filter:type_name -> stentor.v1.WordFilter
+	17,  // 177: stentor.v1.SendHook.on_failure:type_name -> stentor.v1.HookFailure
+	312, // 178: stentor.v1.SetSendHookRequest.hook:type_name -> stentor.v1.SendHook
+	18,  // 179: stentor.v1.ReportRequest.category:type_name -> stentor.v1.ReportCategory
+	18,  // 180: stentor.v1.Complaint.category:type_name -> stentor.v1.ReportCategory
+	19,  // 181: stentor.v1.Report.target:type_name -> stentor.v1.ReportTarget
+	317, // 182: stentor.v1.Report.complaints:type_name -> stentor.v1.Complaint
+	318, // 183: stentor.v1.Report.resolution:type_name -> stentor.v1.Resolution
+	20,  // 184: stentor.v1.Report.state:type_name -> stentor.v1.ReportedState
+	460, // 185: stentor.v1.Report.message:type_name -> stentor.v1.Event
+	19,  // 186: stentor.v1.ListReportsRequest.target:type_name -> stentor.v1.ReportTarget
+	18,  // 187: stentor.v1.ListReportsRequest.category:type_name -> stentor.v1.ReportCategory
+	319, // 188: stentor.v1.ListReportsResponse.reports:type_name -> stentor.v1.Report
+	319, // 189: stentor.v1.GetReportResponse.report:type_name -> stentor.v1.Report
+	460, // 190: stentor.v1.GetReportResponse.versions:type_name -> stentor.v1.Event
+	460, // 191: stentor.v1.GetReportResponse.context:type_name -> stentor.v1.Event
+	327, // 192: stentor.v1.ListAuditRecordsResponse.records:type_name -> stentor.v1.AuditRecord
+	21,  // 193: stentor.v1.CallState.mode:type_name -> stentor.v1.CallMode
+	333, // 194: stentor.v1.CallState.devices:type_name -> stentor.v1.CallDevice
+	332, // 195: stentor.v1.JoinCallResponse.call:type_name -> stentor.v1.CallState
+	337, // 196: stentor.v1.JoinCallResponse.ice_servers:type_name -> stentor.v1.IceServer
+	338, // 197: stentor.v1.JoinCallResponse.livekit:type_name -> stentor.v1.LiveKitAccess
+	332, // 198: stentor.v1.CallResponse.call:type_name -> stentor.v1.CallState
+	476, // 199: stentor.v1.CommitRequest.commit:type_name -> stentor.v1.CommitEvent
+	356, // 200: stentor.v1.ListGroupKeysResponse.users:type_name -> stentor.v1.UserKeys
+	357, // 201: stentor.v1.UserKeys.devices:type_name -> stentor.v1.DeviceKey
+	360, // 202: stentor.v1.ClaimKeyPackagesRequest.devices:type_name -> stentor.v1.DeviceKeyPackage
+	360, // 203: stentor.v1.ClaimKeyPackagesResponse.devices:type_name -> stentor.v1.DeviceKeyPackage
+	356, // 204: stentor.v1.GetKeysResponse.keys:type_name -> stentor.v1.UserKeys
+	357, // 205: stentor.v1.PublishKeysRequest.device:type_name -> stentor.v1.DeviceKey
+	371, // 206: stentor.v1.ListArchivePartsResponse.parts:type_name -> stentor.v1.ArchivePart
+	376, // 207: stentor.v1.ListExpiredCommitsResponse.commits:type_name -> stentor.v1.ExpiredCommit
+	477, // 208: stentor.v1.ReportMissingRequest.missing:type_name -> stentor.v1.SeqRange
+	382, // 209: stentor.v1.AskResendRequest.wanted:type_name -> stentor.v1.WantedEvents
+	477, // 210: stentor.v1.WantedEvents.seqs:type_name -> stentor.v1.SeqRange
+	388, // 211: stentor.v1.ListResendRequestsResponse.requests:type_name -> stentor.v1.ResendRequest
+	477, // 212: stentor.v1.ResendRequest.seqs:type_name -> stentor.v1.SeqRange
+	390, // 213: stentor.v1.PutCopiesRequest.copies:type_name -> stentor.v1.EventCopy
+	394, // 214: stentor.v1.GetCopiesResponse.batches:type_name -> stentor.v1.CopyBatch
+	382, // 215: stentor.v1.GetCopiesResponse.wanted:type_name -> stentor.v1.WantedEvents
+	477, // 216: stentor.v1.GetCopiesResponse.waiting:type_name -> stentor.v1.SeqRange
+	390, // 217: stentor.v1.CopyBatch.copies:type_name -> stentor.v1.EventCopy
+	22,  // 218: stentor.v1.Bot.scopes:type_name -> stentor.v1.BotScope
+	22,  // 219: stentor.v1.CreateBotRequest.scopes:type_name -> stentor.v1.BotScope
+	395, // 220: stentor.v1.BotWithToken.bot:type_name -> stentor.v1.Bot
+	395, // 221: stentor.v1.ListBotsResponse.bots:type_name -> stentor.v1.Bot
+	455, // 222: stentor.v1.ListBotsResponse.inboxes:type_name -> stentor.v1.ListBotsResponse.InboxesEntry
+	22,  // 223: stentor.v1.UpdateBotRequest.scopes:type_name -> stentor.v1.BotScope
+	410, // 224: stentor.v1.ListConversationBotsResponse.bots:type_name -> stentor.v1.ConversationBot
+	407, // 225: stentor.v1.ConversationBot.commands:type_name -> stentor.v1.BotCommand
+	395, // 226: stentor.v1.GetMeResponse.bot:type_name -> stentor.v1.Bot
+	407, // 227: stentor.v1.GetMeResponse.commands:type_name -> stentor.v1.BotCommand
+	406, // 228: stentor.v1.GetMeResponse.inbox:type_name -> stentor.v1.BotInbox
+	421, // 229: stentor.v1.GetUpdatesResponse.updates:type_name -> stentor.v1.BotUpdate
+	23,  // 230: stentor.v1.BotUpdate.kind:type_name -> stentor.v1.BotUpdateKind
+	472, // 231: stentor.v1.BotUpdate.conversation_kind:type_name -> stentor.v1.ConversationKind
+	460, // 232: stentor.v1.BotUpdate.event:type_name -> stentor.v1.Event
+	460, // 233: stentor.v1.BotUpdate.about:type_name -> stentor.v1.Event
+	442, // 234: stentor.v1.BotUpdate.payment:type_name -> stentor.v1.Payment
+	223, // 235: stentor.v1.BotUpdate.files:type_name -> stentor.v1.File
+	456, // 236: stentor.v1.BotUpdate.names:type_name -> stentor.v1.BotUpdate.NamesEntry
+	407, // 237: stentor.v1.SetCommandsRequest.commands:type_name -> stentor.v1.BotCommand
+	425, // 238: stentor.v1.SetBotWebhookRequest.allowed_updates:type_name -> stentor.v1.AllowedUpdates
+	435, // 239: stentor.v1.GetCardsResponse.cards:type_name -> stentor.v1.CardState
+	436, // 240: stentor.v1.CardState.tasks:type_name -> stentor.v1.TaskState
+	437, // 241: stentor.v1.CardState.attendees:type_name -> stentor.v1.Attendee
+	478, // 242: stentor.v1.CardState.own:type_name -> stentor.v1.Attendance
+	478, // 243: stentor.v1.Attendee.attendance:type_name -> stentor.v1.Attendance
+	478, // 244: stentor.v1.RespondRequest.attendance:type_name -> stentor.v1.Attendance
+	479, // 245: stentor.v1.Payment.status:type_name -> stentor.v1.PaymentStatus
+	442, // 246: stentor.v1.CheckoutResponse.payment:type_name -> stentor.v1.Payment
+	442, // 247: stentor.v1.ListPaymentsResponse.payments:type_name -> stentor.v1.Payment
+	291, // 248: stentor.v1.SetPushProvidersRequest.TranslationsEntry.value:type_name -> stentor.v1.PushTexts
+	291, // 249: stentor.v1.PushProviders.TranslationsEntry.value:type_name -> stentor.v1.PushTexts
+	406, // 250: stentor.v1.ListBotsResponse.InboxesEntry.value:type_name -> stentor.v1.BotInbox
+	480, // 251: stentor.v1.retry:extendee -> google.protobuf.MethodOptions
+	480, // 252: stentor.v1.frame:extendee -> google.protobuf.MethodOptions
+	0,   // 253: stentor.v1.retry:type_name -> stentor.v1.Retry
+	481, // 254: stentor.v1.Conversations.Create:input_type -> stentor.v1.CreateRequest
+	482, // 255: stentor.v1.Conversations.AddParticipant:input_type -> stentor.v1.ParticipantRequest
+	482, // 256: stentor.v1.Conversations.RemoveParticipant:input_type -> stentor.v1.ParticipantRequest
+	482, // 257: stentor.v1.Conversations.ChangeRole:input_type -> stentor.v1.ParticipantRequest
+	199, // 258: stentor.v1.Conversations.ChangeParticipants:input_type -> stentor.v1.ChangeParticipantsRequest
+	203, // 259: stentor.v1.Conversations.ListPublic:input_type -> stentor.v1.ListPublicRequest
+	483, // 260: stentor.v1.Conversations.Show:input_type -> stentor.v1.ShowRequest
+	484, // 261: stentor.v1.Conversations.List:input_type -> stentor.v1.ListRequest
+	183, // 262: stentor.v1.Conversations.Inbox:input_type -> stentor.v1.InboxRequest
+	188, // 263: stentor.v1.Conversations.Delete:input_type -> stentor.v1.DeleteConversationRequest
+	190, // 264: stentor.v1.Conversations.Clear:input_type -> stentor.v1.ClearRequest
+	485, // 265: stentor.v1.Conversations.ListParticipants:input_type -> stentor.v1.ListParticipantsRequest
+	486, // 266: stentor.v1.Conversations.Update:input_type -> stentor.v1.UpdateRequest
+	212, // 267: stentor.v1.Conversations.SetAvatar:input_type -> stentor.v1.SetConversationAvatarRequest
+	215, // 268: stentor.v1.Conversations.GetAvatar:input_type -> stentor.v1.GetConversationAvatarRequest
+	487, // 269: stentor.v1.Conversations.SetPermissions:input_type -> stentor.v1.SetPermissionsRequest
+	488, // 270: stentor.v1.Conversations.Restrict:input_type -> stentor.v1.RestrictRequest
+	489, // 271: stentor.v1.Conversations.ListBans:input_type -> stentor.v1.ListBansRequest
+	490, // 272: stentor.v1.Conversations.CreateLink:input_type -> stentor.v1.CreateLinkRequest
+	491, // 273: stentor.v1.Conversations.ListLinks:input_type -> stentor.v1.ListLinksRequest
+	492, // 274: stentor.v1.Conversations.RevokeLink:input_type -> stentor.v1.RevokeLinkRequest
+	493, // 275: stentor.v1.Conversations.Join:input_type -> stentor.v1.JoinRequest
+	494, // 276: stentor.v1.Conversations.ListApplicants:input_type -> stentor.v1.ListApplicantsRequest
+	495, // 277: stentor.v1.Conversations.AnswerApplicant:input_type -> stentor.v1.AnswerApplicantRequest
+	171, // 278: stentor.v1.Conversations.AnswerInvitation:input_type -> stentor.v1.AnswerInvitationRequest
+	173, // 279: stentor.v1.Conversations.WithdrawInvitation:input_type -> stentor.v1.WithdrawInvitationRequest
+	175, // 280: stentor.v1.Conversations.ListInvited:input_type -> stentor.v1.ListInvitedRequest
+	178, // 281: stentor.v1.Conversations.AnswerMessageRequest:input_type -> stentor.v1.AnswerMessageRequestRequest
+	496, // 282: stentor.v1.Conversations.Explain:input_type -> stentor.v1.ExplainRequest
+	471, // 283: stentor.v1.Messages.Send:input_type -> stentor.v1.Send
+	471, // 284: stentor.v1.Messages.SendStream:input_type -> stentor.v1.Send
+	195, // 285: stentor.v1.Messages.SendBatch:input_type -> stentor.v1.SendBatchRequest
+	197, // 286: stentor.v1.Messages.DeleteBatch:input_type -> stentor.v1.DeleteBatchRequest
+	497, // 287: stentor.v1.Messages.React:input_type -> stentor.v1.ReactRequest
+	498, // 288: stentor.v1.Messages.Edit:input_type -> stentor.v1.EditRequest
+	499, // 289: stentor.v1.Messages.Delete:input_type -> stentor.v1.DeleteRequest
+	192, // 290: stentor.v1.Messages.DeleteForMe:input_type -> stentor.v1.DeleteForMeRequest
+	500, // 291: stentor.v1.Messages.Signal:input_type -> stentor.v1.Signal
+	501, // 292: stentor.v1.Messages.Pin:input_type -> stentor.v1.PinRequest
+	180, // 293: stentor.v1.Messages.ListPins:input_type -> stentor.v1.ListPinsRequest
+	502, // 294: stentor.v1.Messages.Vote:input_type -> stentor.v1.VoteRequest
+	503, // 295: stentor.v1.Messages.EndPoll:input_type -> stentor.v1.EndPollRequest
+	25,  // 296: stentor.v1.Messages.ListReactions:input_type -> stentor.v1.ListReactionsRequest
+	504, // 297: stentor.v1.Messages.Schedule:input_type -> stentor.v1.ScheduleRequest
+	505, // 298: stentor.v1.Messages.Unschedule:input_type -> stentor.v1.UnscheduleRequest
+	506, // 299: stentor.v1.Messages.ListScheduled:input_type -> stentor.v1.ListScheduledRequest
+	507, // 300: stentor.v1.Messages.History:input_type -> stentor.v1.HistoryRequest
+	508, // 301: stentor.v1.Messages.ReadThread:input_type -> stentor.v1.ReadThreadRequest
+	509, // 302: stentor.v1.Messages.CountReceipts:input_type -> stentor.v1.CountReceiptsRequest
+	510, // 303: stentor.v1.Messages.GetSendState:input_type -> stentor.v1.SendStateRequest
+	28,  // 304: stentor.v1.Messages.Subscribe:input_type -> stentor.v1.SubscribeRequest
+	511, // 305: stentor.v1.Users.MoveCursors:input_type -> stentor.v1.MoveCursors
+	186, // 306: stentor.v1.Users.CountUnread:input_type -> stentor.v1.CountUnreadRequest
+	30,  // 307: stentor.v1.Users.ListDevices:input_type -> stentor.v1.ListDevicesRequest
+	35,  // 308: stentor.v1.Users.RemoveDevice:input_type -> stentor.v1.RemoveDeviceRequest
+	217, // 309: stentor.v1.Users.SignOut:input_type -> stentor.v1.SignOutRequest
+	219, // 310: stentor.v1.Users.CreateSignInCode:input_type -> stentor.v1.CreateSignInCodeRequest
+	33,  // 311: stentor.v1.Users.CreateDevicePassword:input_type -> stentor.v1.CreateDevicePasswordRequest
+	512, // 312: stentor.v1.Users.UpdateProfile:input_type -> stentor.v1.UpdateProfileRequest
+	513, // 313: stentor.v1.Users.GetProfiles:input_type -> stentor.v1.GetProfilesRequest
+	209, // 314: stentor.v1.Users.WatchProfiles:input_type -> stentor.v1.WatchProfilesRequest
+	206, // 315: stentor.v1.Users.Search:input_type -> stentor.v1.SearchUsersRequest
+	211, // 316: stentor.v1.Users.SetAvatar:input_type -> stentor.v1.SetUserAvatarRequest
+	214, // 317: stentor.v1.Users.GetAvatar:input_type -> stentor.v1.GetUserAvatarRequest
+	514, // 318: stentor.v1.Users.SetView:input_type -> stentor.v1.SetViewRequest
+	161, // 319: stentor.v1.Users.RequestContact:input_type -> stentor.v1.RequestContactRequest
+	162, // 320: stentor.v1.Users.AnswerContact:input_type -> stentor.v1.AnswerContactRequest
+	163, // 321: stentor.v1.Users.RemoveContact:input_type -> stentor.v1.RemoveContactRequest
+	165, // 322: stentor.v1.Users.ListContacts:input_type -> stentor.v1.ListContactsRequest
+	168, // 323: stentor.v1.Users.ListInvitations:input_type -> stentor.v1.ListInvitationsRequest
+	515, // 324: stentor.v1.Users.Block:input_type -> stentor.v1.BlockRequest
+	516, // 325: stentor.v1.Users.ListBlocked:input_type -> stentor.v1.ListBlockedRequest
+	517, // 326: stentor.v1.Presence.Get:input_type -> stentor.v1.GetPresenceRequest
+	518, // 327: stentor.v1.Presence.Set:input_type -> stentor.v1.SetPresenceRequest
+	517, // 328: stentor.v1.Presence.Watch:input_type -> stentor.v1.GetPresenceRequest
+	37,  // 329: stentor.v1.Gateways.Locate:input_type -> stentor.v1.LocateRequest
+	221, // 330: stentor.v1.Gateways.RedeemSignInCode:input_type -> stentor.v1.RedeemSignInCodeRequest
+	116, // 331: stentor.v1.Admin.Status:input_type -> stentor.v1.StatusRequest
+	125, // 332: stentor.v1.Admin.Shards:input_type -> stentor.v1.ShardsRequest
+	123, // 333: stentor.v1.Admin.Cordon:input_type -> stentor.v1.CordonRequest
+	127, // 334: stentor.v1.Admin.TransferLeader:input_type -> stentor.v1.TransferLeaderRequest
+	129, // 335: stentor.v1.Admin.VerifyLocal:input_type -> stentor.v1.VerifyLocalRequest
+	130, // 336: stentor.v1.Admin.Scrub:input_type -> stentor.v1.ScrubRequest
+	101, // 337: stentor.v1.Admin.Upgrade:input_type -> stentor.v1.UpgradeRequest
+	104, // 338: stentor.v1.Admin.ListApps:input_type -> stentor.v1.ListAppsRequest
+	106, // 339: stentor.v1.Admin.PutApp:input_type -> stentor.v1.PutAppRequest
+	110, // 340: stentor.v1.Admin.RemoveApp:input_type -> stentor.v1.RemoveAppRequest
+	108, // 341: stentor.v1.Admin.FreezeApp:input_type -> stentor.v1.FreezeAppRequest
+	112, // 342: stentor.v1.Admin.Revoke:input_type -> stentor.v1.RevokeRequest
+	99,  // 343: stentor.v1.Admin.RotateGossipKey:input_type -> stentor.v1.RotateGossipKeyRequest
+	79,  // 344: stentor.v1.Admin.Rebalance:input_type -> stentor.v1.RebalanceRequest
+	82,  // 345: stentor.v1.Admin.MoveReplica:input_type -> stentor.v1.MoveReplicaRequest
+	84,  // 346: stentor.v1.Admin.SplitShard:input_type -> stentor.v1.SplitShardRequest
+	88,  // 347: stentor.v1.Admin.GetAutoSplit:input_type -> stentor.v1.GetAutoSplitRequest
+	89,  // 348: stentor.v1.Admin.SetAutoSplit:input_type -> stentor.v1.SetAutoSplitRequest
+	90,  // 349: stentor.v1.Admin.ChangeBroker:input_type -> stentor.v1.ChangeBrokerRequest
+	93,  // 350: stentor.v1.Admin.SetRegions:input_type -> stentor.v1.SetRegionsRequest
+	96,  // 351: stentor.v1.Admin.Rescue:input_type -> stentor.v1.RescueRequest
+	58,  // 352: stentor.v1.Admin.ReadShard:input_type -> stentor.v1.ReadShardRequest
+	65,  // 353: stentor.v1.Admin.AppendImported:input_type -> stentor.v1.AppendImportedRequest
+	61,  // 354: stentor.v1.Admin.Restore:input_type -> stentor.v1.RestoreRequest
+	67,  // 355: stentor.v1.Admin.NoteBackup:input_type -> stentor.v1.NoteBackupRequest
+	70,  // 356: stentor.v1.Admin.GetBackupState:input_type -> stentor.v1.GetBackupStateRequest
+	75,  // 357: stentor.v1.Admin.SetRestoreState:input_type -> stentor.v1.SetRestoreStateRequest
+	77,  // 358: stentor.v1.Admin.RestoreSettings:input_type -> stentor.v1.RestoreSettingsRequest
+	52,  // 359: stentor.v1.Admin.Hold:input_type -> stentor.v1.HoldRequest
+	54,  // 360: stentor.v1.Admin.Retention:input_type -> stentor.v1.RetentionRequest
+	56,  // 361: stentor.v1.Admin.EraseUser:input_type -> stentor.v1.EraseUserRequest
+	40,  // 362: stentor.v1.Admin.Preview:input_type -> stentor.v1.PreviewRequest
+	42,  // 363: stentor.v1.Admin.FindConversations:input_type -> stentor.v1.FindConversationsRequest
+	44,  // 364: stentor.v1.Admin.InspectConversation:input_type -> stentor.v1.InspectConversationRequest
+	47,  // 365: stentor.v1.Admin.InspectUser:input_type -> stentor.v1.InspectUserRequest
+	145, // 366: stentor.v1.Admin.GetSafeguards:input_type -> stentor.v1.GetSafeguardsRequest
+	146, // 367: stentor.v1.Admin.SetSafeguards:input_type -> stentor.v1.SetSafeguardsRequest
+	147, // 368: stentor.v1.Admin.SuspendUser:input_type -> stentor.v1.SuspendUserRequest
+	150, // 369: stentor.v1.Admin.ListSuspensions:input_type -> stentor.v1.ListSuspensionsRequest
+	152, // 370: stentor.v1.Admin.ListUsers:input_type -> stentor.v1.ListUsersRequest
+	320, // 371: stentor.v1.Admin.ListReports:input_type -> stentor.v1.ListReportsRequest
+	322, // 372: stentor.v1.Admin.CountReports:input_type -> stentor.v1.CountReportsRequest
+	324, // 373: stentor.v1.Admin.GetReport:input_type -> stentor.v1.GetReportRequest
+	326, // 374: stentor.v1.Admin.ResolveReport:input_type -> stentor.v1.ResolveReportRequest
+	328, // 375: stentor.v1.Admin.ListAuditRecords:input_type -> stentor.v1.ListAuditRecordsRequest
+	330, // 376: stentor.v1.Admin.SetAuditRetention:input_type -> stentor.v1.SetAuditRetentionRequest
+	155, // 377: stentor.v1.Admin.GetHold:input_type -> stentor.v1.GetHoldRequest
+	137, // 378: stentor.v1.Admin.GetAppConfig:input_type -> stentor.v1.GetAppConfigRequest
+	138, // 379: stentor.v1.Admin.SetAppConfig:input_type -> stentor.v1.SetAppConfigRequest
+	289, // 380: stentor.v1.Admin.GetPushProviders:input_type -> stentor.v1.GetPushProvidersRequest
+	290, // 381: stentor.v1.Admin.SetPushProviders:input_type -> stentor.v1.SetPushProvidersRequest
+	286, // 382: stentor.v1.Admin.GetPushDelivery:input_type -> stentor.v1.GetPushDeliveryRequest
+	287, // 383: stentor.v1.Admin.SetPushDelivery:input_type -> stentor.v1.SetPushDeliveryRequest
+	308, // 384: stentor.v1.Admin.GetContentChecks:input_type -> stentor.v1.GetContentChecksRequest
+	311, // 385: stentor.v1.Admin.PutWordFilter:input_type -> stentor.v1.PutWordFilterRequest
+	313, // 386: stentor.v1.Admin.SetSendHook:input_type -> stentor.v1.SetSendHookRequest
+	248, // 387: stentor.v1.Admin.CreateWebhook:input_type -> stentor.v1.CreateWebhookRequest
+	250, // 388: stentor.v1.Admin.ListWebhooks:input_type -> stentor.v1.ListWebhooksRequest
+	252, // 389: stentor.v1.Admin.UpdateWebhook:input_type -> stentor.v1.UpdateWebhookRequest
+	253, // 390: stentor.v1.Admin.RemoveWebhook:input_type -> stentor.v1.RemoveWebhookRequest
+	255, // 391: stentor.v1.Admin.RotateWebhookSecret:input_type -> stentor.v1.RotateWebhookSecretRequest
+	256, // 392: stentor.v1.Admin.TestWebhook:input_type -> stentor.v1.TestWebhookRequest
+	259, // 393: stentor.v1.Admin.ListDeadLetters:input_type -> stentor.v1.ListDeadLettersRequest
+	261, // 394: stentor.v1.Admin.ResolveDeadLetters:input_type -> stentor.v1.ResolveDeadLettersRequest
+	264, // 395: stentor.v1.Admin.GetKafkaSink:input_type -> stentor.v1.GetKafkaSinkRequest
+	266, // 396: stentor.v1.Admin.SetKafkaSink:input_type -> stentor.v1.SetKafkaSinkRequest
+	159, // 397: stentor.v1.Admin.GetAppUsage:input_type -> stentor.v1.GetAppUsageRequest
+	50,  // 398: stentor.v1.Admin.ListConnected:input_type -> stentor.v1.ListConnectedRequest
+	303, // 399: stentor.v1.Admin.GetSearchStatus:input_type -> stentor.v1.GetSearchStatusRequest
+	305, // 400: stentor.v1.Admin.ChangeSearch:input_type -> stentor.v1.ChangeSearchRequest
+	396, // 401: stentor.v1.Admin.CreateBot:input_type -> stentor.v1.CreateBotRequest
+	398, // 402: stentor.v1.Admin.ListBots:input_type -> stentor.v1.ListBotsRequest
+	400, // 403: stentor.v1.Admin.UpdateBot:input_type -> stentor.v1.UpdateBotRequest
+	401, // 404: stentor.v1.Admin.ReplaceBotToken:input_type -> stentor.v1.ReplaceBotTokenRequest
+	402, // 405: stentor.v1.Admin.RemoveBot:input_type -> stentor.v1.RemoveBotRequest
+	404, // 406: stentor.v1.Admin.GetBotAddress:input_type -> stentor.v1.GetBotAddressRequest
+	448, // 407: stentor.v1.Admin.SetPaymentProvider:input_type -> stentor.v1.SetPaymentProviderRequest
+	449, // 408: stentor.v1.Admin.GetPaymentProvider:input_type -> stentor.v1.GetPaymentProviderRequest
+	225, // 409: stentor.v1.Files.Get:input_type -> stentor.v1.GetFilesRequest
+	227, // 410: stentor.v1.Files.List:input_type -> stentor.v1.ListFilesRequest
+	229, // 411: stentor.v1.Files.Copy:input_type -> stentor.v1.CopyFileRequest
+	231, // 412: stentor.v1.Feed.CreateGroup:input_type -> stentor.v1.GroupTokenRequest
+	231, // 413: stentor.v1.Feed.ReplaceToken:input_type -> stentor.v1.GroupTokenRequest
+	233, // 414: stentor.v1.Feed.ListGroups:input_type -> stentor.v1.ListGroupsRequest
+	236, // 415: stentor.v1.Feed.ResetGroup:input_type -> stentor.v1.ResetGroupRequest
+	238, // 416: stentor.v1.Feed.DeleteGroup:input_type -> stentor.v1.DeleteGroupRequest
+	240, // 417: stentor.v1.Feed.Pull:input_type -> stentor.v1.PullRequest
+	242, // 418: stentor.v1.Feed.Ack:input_type -> stentor.v1.AckRequest
+	273, // 419: stentor.v1.Push.GetKey:input_type -> stentor.v1.GetPushKeyRequest
+	275, // 420: stentor.v1.Push.Register:input_type -> stentor.v1.RegisterPushRequest
+	276, // 421: stentor.v1.Push.Unregister:input_type -> stentor.v1.UnregisterPushRequest
+	277, // 422: stentor.v1.Push.GetSettings:input_type -> stentor.v1.GetPushSettingsRequest
+	278, // 423: stentor.v1.Push.SetPreferences:input_type -> stentor.v1.SetPushPreferencesRequest
+	279, // 424: stentor.v1.Push.Explain:input_type -> stentor.v1.ExplainPushRequest
+	283, // 425: stentor.v1.Push.Test:input_type -> stentor.v1.TestPushRequest
+	299, // 426: stentor.v1.Search.Messages:input_type -> stentor.v1.SearchRequest
+	315, // 427: stentor.v1.Moderation.Report:input_type -> stentor.v1.ReportRequest
+	334, // 428: stentor.v1.Calls.Start:input_type -> stentor.v1.StartCallRequest
+	335, // 429: stentor.v1.Calls.Join:input_type -> stentor.v1.JoinCallRequest
+	339, // 430: stentor.v1.Calls.Decline:input_type -> stentor.v1.DeclineCallRequest
+	340, // 431: stentor.v1.Calls.Leave:input_type -> stentor.v1.LeaveCallRequest
+	341, // 432: stentor.v1.Calls.End:input_type -> stentor.v1.EndCallRequest
+	342, // 433: stentor.v1.Calls.Renew:input_type -> stentor.v1.RenewCallRequest
+	343, // 434: stentor.v1.Calls.Get:input_type -> stentor.v1.GetCallRequest
+	345, // 435: stentor.v1.Encryption.Enable:input_type -> stentor.v1.EnableEncryptionRequest
+	346, // 436: stentor.v1.Encryption.Commit:input_type -> stentor.v1.CommitRequest
+	348, // 437: stentor.v1.Encryption.Annotate:input_type -> stentor.v1.AnnotateRequest
+	349, // 438: stentor.v1.Encryption.GetGroup:input_type -> stentor.v1.GetGroupRequest
+	351, // 439: stentor.v1.Encryption.GetWelcome:input_type -> stentor.v1.WelcomeRequest
+	351, // 440: stentor.v1.Encryption.ConfirmWelcome:input_type -> stentor.v1.WelcomeRequest
+	354, // 441: stentor.v1.Encryption.ListGroupKeys:input_type -> stentor.v1.ListGroupKeysRequest
+	358, // 442: stentor.v1.Encryption.ClaimKeyPackages:input_type -> stentor.v1.ClaimKeyPackagesRequest
+	361, // 443: stentor.v1.Encryption.GetKeys:input_type -> stentor.v1.GetKeysRequest
+	363, // 444: stentor.v1.Encryption.PublishKeys:input_type -> stentor.v1.PublishKeysRequest
+	365, // 445: stentor.v1.Encryption.ShareSecrets:input_type -> stentor.v1.ShareSecretsRequest
+	367, // 446: stentor.v1.Encryption.PutArchivePart:input_type -> stentor.v1.PutArchivePartRequest
+	369, // 447: stentor.v1.Encryption.ListArchiveParts:input_type -> stentor.v1.ListArchivePartsRequest
+	372, // 448: stentor.v1.Encryption.GetArchivePart:input_type -> stentor.v1.GetArchivePartRequest
+	374, // 449: stentor.v1.Encryption.ListExpiredCommits:input_type -> stentor.v1.ListExpiredCommitsRequest
+	377, // 450: stentor.v1.Encryption.GetDeletion:input_type -> stentor.v1.GetDeletionRequest
+	379, // 451: stentor.v1.Encryption.ReportMissing:input_type -> stentor.v1.ReportMissingRequest
+	381, // 452: stentor.v1.Encryption.AskResend:input_type -> stentor.v1.AskResendRequest
+	384, // 453: stentor.v1.Encryption.ListResendNotices:input_type -> stentor.v1.ListResendNoticesRequest
+	386, // 454: stentor.v1.Encryption.ListResendRequests:input_type -> stentor.v1.ListResendRequestsRequest
+	389, // 455: stentor.v1.Encryption.PutCopies:input_type -> stentor.v1.PutCopiesRequest
+	392, // 456: stentor.v1.Encryption.GetCopies:input_type -> stentor.v1.GetCopiesRequest
+	408, // 457: stentor.v1.Bots.ListInConversation:input_type -> stentor.v1.ListConversationBotsRequest
+	411, // 458: stentor.v1.Bots.PressButton:input_type -> stentor.v1.PressButtonRequest
+	412, // 459: stentor.v1.Bots.Invoke:input_type -> stentor.v1.InvokeRequest
+	414, // 460: stentor.v1.Bots.LaunchMiniApp:input_type -> stentor.v1.LaunchMiniAppRequest
+	416, // 461: stentor.v1.Bots.SendMiniAppResult:input_type -> stentor.v1.MiniAppResultRequest
+	417, // 462: stentor.v1.Bots.GetMe:input_type -> stentor.v1.GetMeRequest
+	419, // 463: stentor.v1.Bots.GetUpdates:input_type -> stentor.v1.GetUpdatesRequest
+	422, // 464: stentor.v1.Bots.SetCommands:input_type -> stentor.v1.SetCommandsRequest
+	424, // 465: stentor.v1.Bots.SetWebhook:input_type -> stentor.v1.SetBotWebhookRequest
+	427, // 466: stentor.v1.Bots.Answer:input_type -> stentor.v1.BotAnswerRequest
+	429, // 467: stentor.v1.Bots.StreamText:input_type -> stentor.v1.StreamTextRequest
+	431, // 468: stentor.v1.Bots.ResolveNumber:input_type -> stentor.v1.ResolveNumberRequest
+	433, // 469: stentor.v1.Cards.Get:input_type -> stentor.v1.GetCardsRequest
+	438, // 470: stentor.v1.Cards.ChangeTask:input_type -> stentor.v1.ChangeTaskRequest
+	439, // 471: stentor.v1.Cards.Respond:input_type -> stentor.v1.RespondRequest
+	440, // 472: stentor.v1.Cards.GetCalendarFile:input_type -> stentor.v1.GetCalendarFileRequest
+	443, // 473: stentor.v1.Payments.Checkout:input_type -> stentor.v1.CheckoutRequest
+	445, // 474: stentor.v1.Payments.Confirm:input_type -> stentor.v1.ConfirmCheckoutRequest
+	446, // 475: stentor.v1.Payments.List:input_type -> stentor.v1.ListPaymentsRequest
+	519, // 476: stentor.v1.Conversations.Create:output_type -> stentor.v1.CreateResponse
+	520, // 477: stentor.v1.Conversations.AddParticipant:output_type -> stentor.v1.ParticipantResponse
+	520, // 478: stentor.v1.Conversations.RemoveParticipant:output_type -> stentor.v1.ParticipantResponse
+	520, // 479: stentor.v1.Conversations.ChangeRole:output_type -> stentor.v1.ParticipantResponse
+	201, // 480: stentor.v1.Conversations.ChangeParticipants:output_type -> stentor.v1.BatchResponse
+	204, // 481: stentor.v1.Conversations.ListPublic:output_type -> stentor.v1.ListPublicResponse
+	467, // 482: stentor.v1.Conversations.Show:output_type -> stentor.v1.Conversation
+	521, // 483: stentor.v1.Conversations.List:output_type -> stentor.v1.ListResponse
+	184, // 484: stentor.v1.Conversations.Inbox:output_type -> stentor.v1.InboxResponse
+	189, // 485: stentor.v1.Conversations.Delete:output_type -> stentor.v1.DeleteConversationResponse
+	191, // 486: stentor.v1.Conversations.Clear:output_type -> stentor.v1.ClearResponse
+	522, // 487: stentor.v1.Conversations.ListParticipants:output_type -> stentor.v1.ListParticipantsResponse
+	523, // 488: stentor.v1.Conversations.Update:output_type -> stentor.v1.UpdateResponse
+	213, // 489: stentor.v1.Conversations.SetAvatar:output_type -> stentor.v1.SetAvatarResponse
+	216, // 490: stentor.v1.Conversations.GetAvatar:output_type -> stentor.v1.Avatar
+	523, // 491: stentor.v1.Conversations.SetPermissions:output_type -> stentor.v1.UpdateResponse
+	523, // 492: stentor.v1.Conversations.Restrict:output_type -> stentor.v1.UpdateResponse
+	524, // 493: stentor.v1.Conversations.ListBans:output_type -> stentor.v1.ListBansResponse
+	525, // 494: stentor.v1.Conversations.CreateLink:output_type -> stentor.v1.CreateLinkResponse
+	526, // 495: stentor.v1.Conversations.ListLinks:output_type -> stentor.v1.ListLinksResponse
+	523, // 496: stentor.v1.Conversations.RevokeLink:output_type -> stentor.v1.UpdateResponse
+	527, // 497: stentor.v1.Conversations.Join:output_type -> stentor.v1.JoinResponse
+	528, // 498: stentor.v1.Conversations.ListApplicants:output_type -> stentor.v1.ListApplicantsResponse
+	523, // 499: stentor.v1.Conversations.AnswerApplicant:output_type -> stentor.v1.UpdateResponse
+	172, // 500: stentor.v1.Conversations.AnswerInvitation:output_type -> stentor.v1.AnswerInvitationResponse
+	174, // 501: stentor.v1.Conversations.WithdrawInvitation:output_type -> stentor.v1.WithdrawInvitationResponse
+	176, // 502: stentor.v1.Conversations.ListInvited:output_type -> stentor.v1.ListInvitedResponse
+	179, // 503: stentor.v1.Conversations.AnswerMessageRequest:output_type -> stentor.v1.AnswerMessageRequestResponse
+	529, // 504: stentor.v1.Conversations.Explain:output_type -> stentor.v1.ExplainResponse
+	457, // 505: stentor.v1.Messages.Send:output_type -> stentor.v1.Sent
+	24,  // 506: stentor.v1.Messages.SendStream:output_type -> stentor.v1.SendAnswer
+	201, // 507: stentor.v1.Messages.SendBatch:output_type -> stentor.v1.BatchResponse
+	201, // 508: stentor.v1.Messages.DeleteBatch:output_type -> stentor.v1.BatchResponse
+	530, // 509: stentor.v1.Messages.React:output_type -> stentor.v1.RelateResponse
+	530, // 510: stentor.v1.Messages.Edit:output_type -> stentor.v1.RelateResponse
+	530, // 511: stentor.v1.Messages.Delete:output_type -> stentor.v1.RelateResponse
+	193, // 512: stentor.v1.Messages.DeleteForMe:output_type -> stentor.v1.DeleteForMeResponse
+	194, // 513: stentor.v1.Messages.Signal:output_type -> stentor.v1.SignalResponse
+	530, // 514: stentor.v1.Messages.Pin:output_type -> stentor.v1.RelateResponse
+	181, // 515: stentor.v1.Messages.ListPins:output_type -> stentor.v1.ListPinsResponse
+	530, // 516: stentor.v1.Messages.Vote:output_type -> stentor.v1.RelateResponse
+	530, // 517: stentor.v1.Messages.EndPoll:output_type -> stentor.v1.RelateResponse
+	26,  // 518: stentor.v1.Messages.ListReactions:output_type -> stentor.v1.ListReactionsResponse
+	531, // 519: stentor.v1.Messages.Schedule:output_type -> stentor.v1.ScheduleResponse
+	532, // 520: stentor.v1.Messages.Unschedule:output_type -> stentor.v1.UnscheduleResponse
+	533, // 521: stentor.v1.Messages.ListScheduled:output_type -> stentor.v1.ListScheduledResponse
+	534, // 522: stentor.v1.Messages.History:output_type -> stentor.v1.HistoryResponse
+	535, // 523: stentor.v1.Messages.ReadThread:output_type -> stentor.v1.ReadThreadResponse
+	536, // 524: stentor.v1.Messages.CountReceipts:output_type -> stentor.v1.CountReceiptsResponse
+	537, // 525: stentor.v1.Messages.GetSendState:output_type -> stentor.v1.SendStateResponse
+	29,  // 526: stentor.v1.Messages.Subscribe:output_type -> stentor.v1.SubscribeResponse
+	538, // 527: stentor.v1.Users.MoveCursors:output_type -> stentor.v1.CursorsMoved
+	187, // 528: stentor.v1.Users.CountUnread:output_type -> stentor.v1.UnreadTotal
+	31,  // 529: stentor.v1.Users.ListDevices:output_type -> stentor.v1.ListDevicesResponse
+	36,  // 530: stentor.v1.Users.RemoveDevice:output_type -> stentor.v1.RemoveDeviceResponse
+	218, // 531: stentor.v1.Users.SignOut:output_type -> stentor.v1.SignOutResponse
+	220, // 532: stentor.v1.Users.CreateSignInCode:output_type -> stentor.v1.CreateSignInCodeResponse
+	34,  // 533: stentor.v1.Users.CreateDevicePassword:output_type -> stentor.v1.CreateDevicePasswordResponse
+	539, // 534: stentor.v1.Users.UpdateProfile:output_type -> stentor.v1.UpdateProfileResponse
+	540, // 535: stentor.v1.Users.GetProfiles:output_type -> stentor.v1.GetProfilesResponse
+	210, // 536: stentor.v1.Users.WatchProfiles:output_type -> stentor.v1.WatchProfilesResponse
+	207, // 537: stentor.v1.Users.Search:output_type -> stentor.v1.SearchUsersResponse
+	213, // 538: stentor.v1.Users.SetAvatar:output_type -> stentor.v1.SetAvatarResponse
+	216, // 539: stentor.v1.Users.GetAvatar:output_type -> stentor.v1.Avatar
+	541, // 540: stentor.v1.Users.SetView:output_type -> stentor.v1.SetViewResponse
+	164, // 541: stentor.v1.Users.RequestContact:output_type -> stentor.v1.ContactResponse
+	164, // 542: stentor.v1.Users.AnswerContact:output_type -> stentor.v1.ContactResponse
+	164, // 543: stentor.v1.Users.RemoveContact:output_type -> stentor.v1.ContactResponse
+	166, // 544: stentor.v1.Users.ListContacts:output_type -> stentor.v1.ListContactsResponse
+	169, // 545: stentor.v1.Users.ListInvitations:output_type -> stentor.v1.ListInvitationsResponse
+	542, // 546: stentor.v1.Users.Block:output_type -> stentor.v1.BlockResponse
+	543, // 547: stentor.v1.Users.ListBlocked:output_type -> stentor.v1.ListBlockedResponse
+	544, // 548: stentor.v1.Presence.Get:output_type -> stentor.v1.GetPresenceResponse
+	545, // 549: stentor.v1.Presence.Set:output_type -> stentor.v1.SetPresenceResponse
+	544, // 550: stentor.v1.Presence.Watch:output_type -> stentor.v1.GetPresenceResponse
+	38,  // 551: stentor.v1.Gateways.Locate:output_type -> stentor.v1.LocateResponse
+	222, // 552: stentor.v1.Gateways.RedeemSignInCode:output_type -> stentor.v1.RedeemSignInCodeResponse
+	121, // 553: stentor.v1.Admin.Status:output_type -> stentor.v1.StatusResponse
+	126, // 554: stentor.v1.Admin.Shards:output_type -> stentor.v1.ShardsResponse
+	124, // 555: stentor.v1.Admin.Cordon:output_type -> stentor.v1.CordonResponse
+	128, // 556: stentor.v1.Admin.TransferLeader:output_type -> stentor.v1.TransferLeaderResponse
+	136, // 557: stentor.v1.Admin.VerifyLocal:output_type -> stentor.v1.VerifyLocalResponse
+	131, // 558: stentor.v1.Admin.Scrub:output_type -> stentor.v1.ScrubResponse
+	102, // 559: stentor.v1.Admin.Upgrade:output_type -> stentor.v1.UpgradeResponse
+	105, // 560: stentor.v1.Admin.ListApps:output_type -> stentor.v1.ListAppsResponse
+	107, // 561: stentor.v1.Admin.PutApp:output_type -> stentor.v1.PutAppResponse
+	111, // 562: stentor.v1.Admin.RemoveApp:output_type -> stentor.v1.RemoveAppResponse
+	109, // 563: stentor.v1.Admin.FreezeApp:output_type -> stentor.v1.FreezeAppResponse
+	113, // 564: stentor.v1.Admin.Revoke:output_type -> stentor.v1.RevokeResponse
+	100, // 565: stentor.v1.Admin.RotateGossipKey:output_type -> stentor.v1.RotateGossipKeyResponse
+	80,  // 566: stentor.v1.Admin.Rebalance:output_type -> stentor.v1.RebalanceResponse
+	83,  // 567: stentor.v1.Admin.MoveReplica:output_type -> stentor.v1.MoveReplicaResponse
+	85,  // 568: stentor.v1.Admin.SplitShard:output_type -> stentor.v1.SplitShardResponse
+	87,  // 569: stentor.v1.Admin.GetAutoSplit:output_type -> stentor.v1.AutoSplit
+	87,  // 570: stentor.v1.Admin.SetAutoSplit:output_type -> stentor.v1.AutoSplit
+	91,  // 571: stentor.v1.Admin.ChangeBroker:output_type -> stentor.v1.ChangeBrokerResponse
+	95,  // 572: stentor.v1.Admin.SetRegions:output_type -> stentor.v1.SetRegionsResponse
+	97,  // 573: stentor.v1.Admin.Rescue:output_type -> stentor.v1.RescueResponse
+	59,  // 574: stentor.v1.Admin.ReadShard:output_type -> stentor.v1.ReadShardResponse
+	66,  // 575: stentor.v1.Admin.AppendImported:output_type -> stentor.v1.AppendImportedResponse
+	64,  // 576: stentor.v1.Admin.Restore:output_type -> stentor.v1.RestoreResponse
+	68,  // 577: stentor.v1.Admin.NoteBackup:output_type -> stentor.v1.NoteBackupResponse
+	71,  // 578: stentor.v1.Admin.GetBackupState:output_type -> stentor.v1.GetBackupStateResponse
+	76,  // 579: stentor.v1.Admin.SetRestoreState:output_type -> stentor.v1.SetRestoreStateResponse
+	78,  // 580: stentor.v1.Admin.RestoreSettings:output_type -> stentor.v1.RestoreSettingsResponse
+	53,  // 581: stentor.v1.Admin.Hold:output_type -> stentor.v1.HoldResponse
+	55,  // 582: stentor.v1.Admin.Retention:output_type -> stentor.v1.RetentionResponse
+	57,  // 583: stentor.v1.Admin.EraseUser:output_type -> stentor.v1.EraseUserResponse
+	41,  // 584: stentor.v1.Admin.Preview:output_type -> stentor.v1.PreviewResponse
+	43,  // 585: stentor.v1.Admin.FindConversations:output_type -> stentor.v1.FindConversationsResponse
+	45,  // 586: stentor.v1.Admin.InspectConversation:output_type -> stentor.v1.InspectConversationResponse
+	48,  // 587: stentor.v1.Admin.InspectUser:output_type -> stentor.v1.InspectUserResponse
+	144, // 588: stentor.v1.Admin.GetSafeguards:output_type -> stentor.v1.Safeguards
+	144, // 589: stentor.v1.Admin.SetSafeguards:output_type -> stentor.v1.Safeguards
+	148, // 590: stentor.v1.Admin.SuspendUser:output_type -> stentor.v1.SuspendUserResponse
+	151, // 591: stentor.v1.Admin.ListSuspensions:output_type -> stentor.v1.ListSuspensionsResponse
+	153, // 592: stentor.v1.Admin.ListUsers:output_type -> stentor.v1.ListUsersResponse
+	321, // 593: stentor.v1.Admin.ListReports:output_type -> stentor.v1.ListReportsResponse
+	323, // 594: stentor.v1.Admin.CountReports:output_type -> stentor.v1.CountReportsResponse
+	325, // 595: stentor.v1.Admin.GetReport:output_type -> stentor.v1.GetReportResponse
+	319, // 596: stentor.v1.Admin.ResolveReport:output_type -> stentor.v1.Report
+	329, // 597: stentor.v1.Admin.ListAuditRecords:output_type -> stentor.v1.ListAuditRecordsResponse
+	331, // 598: stentor.v1.Admin.SetAuditRetention:output_type -> stentor.v1.SetAuditRetentionResponse
+	156, // 599: stentor.v1.Admin.GetHold:output_type -> stentor.v1.GetHoldResponse
+	139, // 600: stentor.v1.Admin.GetAppConfig:output_type -> stentor.v1.AppConfig
+	139, // 601: stentor.v1.Admin.SetAppConfig:output_type -> stentor.v1.AppConfig
+	295, // 602: stentor.v1.Admin.GetPushProviders:output_type -> stentor.v1.PushProviders
+	295, // 603: stentor.v1.Admin.SetPushProviders:output_type -> stentor.v1.PushProviders
+	288, // 604: stentor.v1.Admin.GetPushDelivery:output_type -> stentor.v1.PushDelivery
+	288, // 605: stentor.v1.Admin.SetPushDelivery:output_type -> stentor.v1.PushDelivery
+	309, // 606: stentor.v1.Admin.GetContentChecks:output_type -> stentor.v1.ContentChecks
+	309, // 607: stentor.v1.Admin.PutWordFilter:output_type -> stentor.v1.ContentChecks
+	314, // 608: stentor.v1.Admin.SetSendHook:output_type -> stentor.v1.SetSendHookResponse
+	249, // 609: stentor.v1.Admin.CreateWebhook:output_type -> stentor.v1.WebhookWithSecret
+	251, // 610: stentor.v1.Admin.ListWebhooks:output_type -> stentor.v1.ListWebhooksResponse
+	246, // 611: stentor.v1.Admin.UpdateWebhook:output_type -> stentor.v1.Webhook
+	254, // 612: stentor.v1.Admin.RemoveWebhook:output_type -> stentor.v1.RemoveWebhookResponse
+	249, // 613: stentor.v1.Admin.RotateWebhookSecret:output_type -> stentor.v1.WebhookWithSecret
+	257, // 614: stentor.v1.Admin.TestWebhook:output_type -> stentor.v1.TestWebhookResponse
+	260, // 615: stentor.v1.Admin.ListDeadLetters:output_type -> stentor.v1.ListDeadLettersResponse
+	262, // 616: stentor.v1.Admin.ResolveDeadLetters:output_type -> stentor.v1.ResolveDeadLettersResponse
+	265, // 617: stentor.v1.Admin.GetKafkaSink:output_type -> stentor.v1.GetKafkaSinkResponse
+	267, // 618: stentor.v1.Admin.SetKafkaSink:output_type -> stentor.v1.SetKafkaSinkResponse
+	160, // 619: stentor.v1.Admin.GetAppUsage:output_type -> stentor.v1.AppUsage
+	51,  // 620: stentor.v1.Admin.ListConnected:output_type -> stentor.v1.ListConnectedResponse
+	304, // 621: stentor.v1.Admin.GetSearchStatus:output_type -> stentor.v1.SearchStatus
+	307, // 622: stentor.v1.Admin.ChangeSearch:output_type -> stentor.v1.ChangeSearchResponse
+	397, // 623: stentor.v1.Admin.CreateBot:output_type -> stentor.v1.BotWithToken
+	399, // 624: stentor.v1.Admin.ListBots:output_type -> stentor.v1.ListBotsResponse
+	395, // 625: stentor.v1.Admin.UpdateBot:output_type -> stentor.v1.Bot
+	397, // 626: stentor.v1.Admin.ReplaceBotToken:output_type -> stentor.v1.BotWithToken
+	403, // 627: stentor.v1.Admin.RemoveBot:output_type -> stentor.v1.RemoveBotResponse
+	405, // 628: stentor.v1.Admin.GetBotAddress:output_type -> stentor.v1.BotAddress
+	450, // 629: stentor.v1.Admin.SetPaymentProvider:output_type -> stentor.v1.PaymentProvider
+	450, // 630: stentor.v1.Admin.GetPaymentProvider:output_type -> stentor.v1.PaymentProvider
+	226, // 631: stentor.v1.Files.Get:output_type -> stentor.v1.GetFilesResponse
+	228, // 632: stentor.v1.Files.List:output_type -> stentor.v1.ListFilesResponse
+	223, // 633: stentor.v1.Files.Copy:output_type -> stentor.v1.File
+	232, // 634: stentor.v1.Feed.CreateGroup:output_type -> stentor.v1.GroupTokenResponse
+	232, // 635: stentor.v1.Feed.ReplaceToken:output_type -> stentor.v1.GroupTokenResponse
+	234, // 636: stentor.v1.Feed.ListGroups:output_type -> stentor.v1.ListGroupsResponse
+	237, // 637: stentor.v1.Feed.ResetGroup:output_type -> stentor.v1.ResetGroupResponse
+	239, // 638: stentor.v1.Feed.DeleteGroup:output_type -> stentor.v1.DeleteGroupResponse
+	241, // 639: stentor.v1.Feed.Pull:output_type -> stentor.v1.PullResponse
+	243, // 640: stentor.v1.Feed.Ack:output_type -> stentor.v1.AckResponse
+	274, // 641: stentor.v1.Push.GetKey:output_type -> stentor.v1.GetPushKeyResponse
+	271, // 642: stentor.v1.Push.Register:output_type -> stentor.v1.PushSettings
+	271, // 643: stentor.v1.Push.Unregister:output_type -> stentor.v1.PushSettings
+	271, // 644: stentor.v1.Push.GetSettings:output_type -> stentor.v1.PushSettings
+	271, // 645: stentor.v1.Push.SetPreferences:output_type -> stentor.v1.PushSettings
+	280, // 646: stentor.v1.Push.Explain:output_type -> stentor.v1.ExplainPushResponse
+	284, // 647: stentor.v1.Push.Test:output_type -> stentor.v1.TestPushResponse
+	300, // 648: stentor.v1.Search.Messages:output_type -> stentor.v1.SearchResponse
+	316, // 649: stentor.v1.Moderation.Report:output_type -> stentor.v1.ReportResponse
+	336, // 650: stentor.v1.Calls.Start:output_type -> stentor.v1.JoinCallResponse
+	336, // 651: stentor.v1.Calls.Join:output_type -> stentor.v1.JoinCallResponse
+	344, // 652: stentor.v1.Calls.Decline:output_type -> stentor.v1.CallResponse
+	344, // 653: stentor.v1.Calls.Leave:output_type -> stentor.v1.CallResponse
+	344, // 654: stentor.v1.Calls.End:output_type -> stentor.v1.CallResponse
+	336, // 655: stentor.v1.Calls.Renew:output_type -> stentor.v1.JoinCallResponse
+	344, // 656: stentor.v1.Calls.Get:output_type -> stentor.v1.CallResponse
+	523, // 657: stentor.v1.Encryption.Enable:output_type -> stentor.v1.UpdateResponse
+	347, // 658: stentor.v1.Encryption.Commit:output_type -> stentor.v1.CommitResponse
+	530, // 659: stentor.v1.Encryption.Annotate:output_type -> stentor.v1.RelateResponse
+	350, // 660: stentor.v1.Encryption.GetGroup:output_type -> stentor.v1.GetGroupResponse
+	352, // 661: stentor.v1.Encryption.GetWelcome:output_type -> stentor.v1.GetWelcomeResponse
+	353, // 662: stentor.v1.Encryption.ConfirmWelcome:output_type -> stentor.v1.ConfirmWelcomeResponse
+	355, // 663: stentor.v1.Encryption.ListGroupKeys:output_type -> stentor.v1.ListGroupKeysResponse
+	359, // 664: stentor.v1.Encryption.ClaimKeyPackages:output_type -> stentor.v1.ClaimKeyPackagesResponse
+	362, // 665: stentor.v1.Encryption.GetKeys:output_type -> stentor.v1.GetKeysResponse
+	364, // 666: stentor.v1.Encryption.PublishKeys:output_type -> stentor.v1.PublishKeysResponse
+	366, // 667: stentor.v1.Encryption.ShareSecrets:output_type -> stentor.v1.ShareSecretsResponse
+	368, // 668: stentor.v1.Encryption.PutArchivePart:output_type -> stentor.v1.PutArchivePartResponse
+	370, // 669: stentor.v1.Encryption.ListArchiveParts:output_type -> stentor.v1.ListArchivePartsResponse
+	373, // 670: stentor.v1.Encryption.GetArchivePart:output_type -> stentor.v1.GetArchivePartResponse
+	375, // 671: stentor.v1.Encryption.ListExpiredCommits:output_type -> stentor.v1.ListExpiredCommitsResponse
+	378, // 672: stentor.v1.Encryption.GetDeletion:output_type -> stentor.v1.GetDeletionResponse
+	380, // 673: stentor.v1.Encryption.ReportMissing:output_type -> stentor.v1.ReportMissingResponse
+	383, // 674: stentor.v1.Encryption.AskResend:output_type -> stentor.v1.AskResendResponse
+	385, // 675: stentor.v1.Encryption.ListResendNotices:output_type -> stentor.v1.ListResendNoticesResponse
+	387, // 676: stentor.v1.Encryption.ListResendRequests:output_type -> stentor.v1.ListResendRequestsResponse
+	391, // 677: stentor.v1.Encryption.PutCopies:output_type -> stentor.v1.PutCopiesResponse
+	393, // 678: stentor.v1.Encryption.GetCopies:output_type -> stentor.v1.GetCopiesResponse
+	409, // 679: stentor.v1.Bots.ListInConversation:output_type -> stentor.v1.ListConversationBotsResponse
+	413, // 680: stentor.v1.Bots.PressButton:output_type -> stentor.v1.QueuedUpdate
+	413, // 681: stentor.v1.Bots.Invoke:output_type -> stentor.v1.QueuedUpdate
+	415, // 682: stentor.v1.Bots.LaunchMiniApp:output_type -> stentor.v1.LaunchMiniAppResponse
+	413, // 683: stentor.v1.Bots.SendMiniAppResult:output_type -> stentor.v1.QueuedUpdate
+	418, // 684: stentor.v1.Bots.GetMe:output_type -> stentor.v1.GetMeResponse
+	420, // 685: stentor.v1.Bots.GetUpdates:output_type -> stentor.v1.GetUpdatesResponse
+	423, // 686: stentor.v1.Bots.SetCommands:output_type -> stentor.v1.SetCommandsResponse
+	426, // 687: stentor.v1.Bots.SetWebhook:output_type -> stentor.v1.SetBotWebhookResponse
+	428, // 688: stentor.v1.Bots.Answer:output_type -> stentor.v1.BotAnswerResponse
+	430, // 689: stentor.v1.Bots.StreamText:output_type -> stentor.v1.StreamTextResponse
+	432, // 690: stentor.v1.Bots.ResolveNumber:output_type -> stentor.v1.ResolveNumberResponse
+	434, // 691: stentor.v1.Cards.Get:output_type -> stentor.v1.GetCardsResponse
+	530, // 692: stentor.v1.Cards.ChangeTask:output_type -> stentor.v1.RelateResponse
+	530, // 693: stentor.v1.Cards.Respond:output_type -> stentor.v1.RelateResponse
+	441, // 694: stentor.v1.Cards.GetCalendarFile:output_type -> stentor.v1.CalendarFile
+	444, // 695: stentor.v1.Payments.Checkout:output_type -> stentor.v1.CheckoutResponse
+	442, // 696: stentor.v1.Payments.Confirm:output_type -> stentor.v1.Payment
+	447, // 697: stentor.v1.Payments.List:output_type -> stentor.v1.ListPaymentsResponse
+	476, // [476:698] is the sub-list for method output_type
+	254, // [254:476] is the sub-list for method input_type
+	253, // [253:254] is the sub-list for extension type_name
+	251, // [251:253] is the sub-list for extension extendee
+	0,   // [0:251] is the sub-list for field type_name
 }
 
 func init() { file_stentor_v1_api_proto_init() }
@@ -31212,29 +31477,31 @@ func file_stentor_v1_api_proto_init() {
 	file_stentor_v1_api_proto_msgTypes[22].OneofWrappers = []any{}
 	file_stentor_v1_api_proto_msgTypes[30].OneofWrappers = []any{}
 	file_stentor_v1_api_proto_msgTypes[65].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[89].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[104].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[114].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[69].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[93].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[95].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[108].OneofWrappers = []any{}
 	file_stentor_v1_api_proto_msgTypes[118].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[155].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[217].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[224].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[227].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[241].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[257].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[259].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[266].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[277].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[318].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[372].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[410].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[122].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[159].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[221].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[228].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[231].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[245].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[261].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[263].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[270].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[281].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[322].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[376].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[414].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_stentor_v1_api_proto_rawDesc), len(file_stentor_v1_api_proto_rawDesc)),
 			NumEnums:      24,
-			NumMessages:   429,
+			NumMessages:   433,
 			NumExtensions: 2,
 			NumServices:   16,
 		},

@@ -91,6 +91,20 @@ pub fn next_step(members: &Members, goal: Goal<'_>, caught_up: impl Fn(ReplicaId
     }
 }
 
+/// As [`next_step`], but the last current copy in the standby region stays until one of its successors has caught up.
+pub fn next_step_keeping_copy(
+    members: &Members,
+    goal: Goal<'_>,
+    caught_up: impl Fn(ReplicaId) -> bool,
+    is_standby: impl Fn(ReplicaId) -> bool,
+) -> Step {
+    let has_copy = |id: &ReplicaId| is_standby(*id) && caught_up(*id);
+    let is_needed = !goal.followers.is_empty() && !goal.followers.iter().any(has_copy);
+    let kept = members.learners.iter().find(|id| is_needed && !goal.has(**id) && has_copy(id));
+    let followers: Vec<_> = goal.followers.iter().chain(kept).copied().collect();
+    next_step(members, Goal { followers: &followers, ..goal }, caught_up)
+}
+
 /// The voter whose place a learner takes: the lost directory of its own broker, else one whose broker is not placed.
 fn successor_of(ready: ReplicaId, voters: &BTreeSet<ReplicaId>, placed: &[ReplicaId]) -> Option<ReplicaId> {
     let leaving = || voters.iter().filter(|id| !placed.contains(id));

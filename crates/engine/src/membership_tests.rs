@@ -193,3 +193,18 @@ proptest! {
         prop_assert_eq!(&group.members, &members(&group.placed, &[]));
     }
 }
+
+#[test]
+fn the_last_copy_in_the_standby_region_stays_until_its_successor_has_caught_up() {
+    let (voters, leaving, successor) = (old(), id(4, 1), id(5, 1));
+    let step = |learners: &[ReplicaId], followers: &[ReplicaId], current: &[ReplicaId]| {
+        let goal = Goal { placed: &voters, followers };
+        next_step_keeping_copy(&members(&voters, learners), goal, |id| current.contains(&id), |id| id.broker.0 > 3)
+    };
+    let both = [leaving, successor];
+    assert_eq!(step(&[leaving], &[successor], &[leaving]), Step::AddLearner(successor));
+    assert_eq!(step(&both, &[successor], &[leaving]), Step::Settled);
+    assert_eq!(step(&both, &[successor], &both), Step::RemoveLearner(leaving));
+    assert_eq!(step(&both, &[successor], &[]), Step::RemoveLearner(leaving), "an absent standby holds nothing up");
+    assert_eq!(step(&[leaving], &[], &[leaving]), Step::RemoveLearner(leaving));
+}

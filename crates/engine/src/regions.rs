@@ -44,12 +44,21 @@ pub struct StandbyLag {
     /// The entries up to each index were committed after that time. Ascending.
     samples: VecDeque<(u64, u64)>,
     sampled_ms: Option<u64>,
+    /// The commit index at the first sample. The age of the entries up to it is unknown.
+    first_index: Option<u64>,
+    is_known: bool,
 }
 
 impl StandbyLag {
-    /// Takes a sample, and returns an upper bound of the lag in ms. `matched`: the last index of the best standby replica.
+    /// Whether the standby has all entries from before the first sample. Until then, the lag can be higher than measured.
+    pub fn is_known(&self) -> bool {
+        self.is_known
+    }
+
+    /// Takes a sample, and returns the lag in ms, rounded up. `matched`: the last index of the best standby replica.
     pub fn sample(&mut self, now_ms: u64, committed: u64, matched: Option<u64>) -> u64 {
         let since_ms = self.sampled_ms.replace(now_ms).unwrap_or(now_ms);
+        self.is_known = matched >= Some(*self.first_index.get_or_insert(committed));
         if self.samples.back().is_none_or(|(index, _)| *index < committed) {
             self.samples.push_back((committed, since_ms));
         }
@@ -77,6 +86,16 @@ mod tests {
         assert_eq!(next(c, &[(id(1), b), (id(2), a)]), Some(id(2)));
         assert_eq!(next(c, &[(id(1), b), (id(2), d)]), Some(id(1)));
         assert_eq!([next(c, &[(id(1), d)]), next(a, &[(id(1), a), (id(2), b)]), next(b, &[])], [None; 3]);
+    }
+
+    #[test]
+    fn a_new_leader_does_not_know_the_age_of_what_the_standby_lacks() {
+        let mut lag = StandbyLag::default();
+        let mut is_known = |committed, matched| {
+            lag.sample(0, committed, matched);
+            lag.is_known()
+        };
+        assert_eq!([is_known(90, None), is_known(95, Some(10)), is_known(99, Some(90))], [false, false, true]);
     }
 
     #[test]

@@ -69,6 +69,7 @@ async fn three_regions_keep_leaders_where_they_are_wanted_and_survive_the_loss_o
 #[tokio::test(flavor = "multi_thread")]
 async fn a_switch_there_and_back_loses_nothing_and_needs_no_snapshot() {
     let cluster = with_standby();
+    assert_eq!(cluster.run_line("admin region set --standby bb --json").error()["reason"], "MALFORMED");
     let parked = |broker: &&str| cluster.metric(broker, "stentor_broker_parked_replicas");
     wait_until("the voters park", || REGION_A.iter().map(parked).sum::<u64>() == 3 * u64::from(SHARDS));
     let load = Load::start(&cluster).await;
@@ -134,4 +135,14 @@ async fn a_promotion_loses_only_what_it_announces_and_the_old_primary_returns_as
     wait_until("search works", || is_found(&cluster, "replicated"));
     assert!(load.check(&cluster, &promoted).await > 0);
     cluster.run_line("admin verify").well();
+}
+
+#[test]
+fn a_standby_joins_a_single_broker_which_then_hands_everything_over() {
+    let cluster = up("a", "1");
+    eventually("the broker's region is known", || region(&cluster, "set --standby b"));
+    cluster.run_line("cluster add --role broker --region b").well();
+    eventually("the standby has caught up", || region(&cluster, "switch b"));
+    wait_until("region b leads", || column(&cluster, "leaders") == Some(json!([0, SHARDS + 1])));
+    assert_eq!(column(&cluster, "voters"), Some(json!([0, SHARDS + 1])));
 }

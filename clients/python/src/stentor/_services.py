@@ -700,11 +700,14 @@ class Admin:
         """Drains, resumes or removes a broker. Repeat the call to poll its progress."""
         return self._client._call(Method("/stentor.v1.Admin/ChangeBroker", v1.RETRY_IDEMPOTENT, v1.ChangeBrokerRequest, v1.ChangeBrokerResponse), request, timeout)
 
+    def set_regions(self, request: v1.SetRegionsRequest | None = None, *, timeout: float | None = None) -> v1.SetRegionsResponse:
+        """Changes the regions that leaders prefer, or the standby region. The replicas follow in the background,
+        without loss. An unset field is unchanged. Refused with TOO_FEW_BROKERS, MALFORMED, or NOT_BUILT before apply
+        level 6."""
+        return self._client._call(Method("/stentor.v1.Admin/SetRegions", v1.RETRY_IDEMPOTENT, v1.SetRegionsRequest, v1.SetRegionsResponse), request, timeout)
+
     def rescue(self, request: v1.RescueRequest | None = None, *, timeout: float | None = None) -> v1.RescueResponse:
-        """Plans or performs the recovery of shards that have lost their majority for good. Works without any leader.
-        Refused with BROKER_IN_USE (a broker in `confirm_lost` still answers), UNKNOWN_BROKER, MALFORMED
-        (`confirm_lost` lacks a lost broker), TOO_FEW_BROKERS (a shard has no surviving replica), or
-        UNSUPPORTED_VERSION (a survivor runs an older release)."""
+        """Plans or performs the recovery of shards that have lost their majority for good. Works without any leader."""
         return self._client._call(Method("/stentor.v1.Admin/Rescue", v1.RETRY_IDEMPOTENT, v1.RescueRequest, v1.RescueResponse), request, timeout)
 
     def append_imported(self, request: v1.AppendImportedRequest | None = None, *, timeout: float | None = None) -> v1.AppendImportedResponse:

@@ -143,6 +143,22 @@ tests:
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{labels: '{alertname="StentorShardsUnderReplicated"}', value: 1}]}
 
+  - name: a region holds a majority
+    interval: 30s
+    input_series:
+      - {series: 'stentor_broker_exposed_shards{namespace="chat",job="broker",instance="b1",region="eu"}', values: "0 7x70"}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 32m, exp_samples: [{labels: '{alertname="StentorShardsExposed"}', value: 1}]}
+
+  - name: the standby region is behind
+    interval: 30s
+    input_series:
+      - {series: 'stentor_broker_standby_lag_seconds{namespace="chat",job="broker",instance="b1"}', values: "0+30x12"}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 2m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 4m, exp_samples: [{labels: '{alertname="StentorStandbyLagging"}', value: 1}]}
+
   - name: a split does not finish
     interval: 30s
     input_series:

@@ -94,6 +94,26 @@ groups:
           description: "{{ $value }} shards have had too few reachable, up-to-date voters for 15 minutes. They survive the loss of fewer brokers."
           runbook_url: docs/operations/runbook.md#stentorshardsunderreplicated
 
+      - alert: StentorShardsExposed
+        expr: max by (namespace, region, zone) (stentor_broker_exposed_shards) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: Shards cannot survive the loss of a region or zone
+          description: "{{ $value }} shards have no majority without {{ $labels.region }} {{ $labels.zone }}."
+          runbook_url: docs/operations/runbook.md#stentorshardsexposed
+
+      - alert: StentorStandbyLagging
+        expr: max by (namespace) (stentor_broker_standby_lag_seconds) > 10
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: The standby region is behind
+          description: "A promotion would lose the changes of the last {{ $value | humanizeDuration }}."
+          runbook_url: docs/operations/runbook.md#stentorstandbylagging
+
       - alert: StentorSplitStuck
         expr: max by (namespace) (stentor_broker_splitting_shards) > 0
         for: 5m

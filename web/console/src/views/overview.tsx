@@ -9,6 +9,7 @@ import { useLive } from "../live.js";
 import { Badge, Card, Facts, Loaded, Title } from "../parts/basic.js";
 import { Action } from "../parts/confirm.js";
 import { Moves } from "../parts/moves.js";
+import { Regions } from "../parts/regions.js";
 import { SearchState } from "../parts/search.js";
 import { Pager, usePages } from "../parts/table.js";
 import { heldBy, leaderOf, nodeState, shardState, sum } from "../picture.js";
@@ -22,12 +23,17 @@ const CHANGES = 6;
 /** As for the alert StentorClockOff. */
 const CLOCK_OFF_MS = 1_000;
 
+function locationOf({ region, zone }: NodeStatus): string {
+  if (!region) return zone && `Zone ${zone}`;
+  return zone ? `Region ${region}, zone ${zone}` : `Region ${region}`;
+}
+
 export function Overview(): VNode {
   const { status } = useLive();
   const nodes = status.nodes.toSorted(
     (a, b) => a.role.localeCompare(b.role) || a.name.localeCompare(b.name, "en", { numeric: true }),
   );
-  const zones = [...new Set(nodes.map((node) => node.zone))].sort();
+  const zones = [...new Set(nodes.map(locationOf))].sort();
   return (
     <>
       <Title text="Overview">
@@ -36,12 +42,13 @@ export function Overview(): VNode {
         </Action>
       </Title>
       <Figures />
+      <Regions status={status} />
       <div class="zones">
         {zones.map((zone) => (
-          <section key={zone} class="zone" aria-label={zone ? `Zone ${zone}` : "Nodes without a zone"}>
-            <h2>{zone ? `Zone ${zone}` : "Nodes without a zone"}</h2>
+          <section key={zone} class="zone" aria-label={zone || "Nodes without a zone"}>
+            <h2>{zone || "Nodes without a zone"}</h2>
             {nodes
-              .filter((node) => node.zone === zone)
+              .filter((node) => locationOf(node) === zone)
               .map((node) => (
                 <Node key={node.name} node={node} />
               ))}

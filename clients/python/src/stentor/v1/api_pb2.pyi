@@ -449,10 +449,12 @@ class RemoveDeviceResponse(_message.Message):
     def __init__(self) -> None: ...
 
 class LocateRequest(_message.Message):
-    __slots__ = ("zone",)
+    __slots__ = ("zone", "region")
     ZONE_FIELD_NUMBER: _ClassVar[int]
+    REGION_FIELD_NUMBER: _ClassVar[int]
     zone: str
-    def __init__(self, zone: _Optional[str] = ...) -> None: ...
+    region: str
+    def __init__(self, zone: _Optional[str] = ..., region: _Optional[str] = ...) -> None: ...
 
 class LocateResponse(_message.Message):
     __slots__ = ("gateways",)
@@ -461,12 +463,14 @@ class LocateResponse(_message.Message):
     def __init__(self, gateways: _Optional[_Iterable[_Union[Gateway, _Mapping]]] = ...) -> None: ...
 
 class Gateway(_message.Message):
-    __slots__ = ("address", "zone")
+    __slots__ = ("address", "zone", "region")
     ADDRESS_FIELD_NUMBER: _ClassVar[int]
     ZONE_FIELD_NUMBER: _ClassVar[int]
+    REGION_FIELD_NUMBER: _ClassVar[int]
     address: str
     zone: str
-    def __init__(self, address: _Optional[str] = ..., zone: _Optional[str] = ...) -> None: ...
+    region: str
+    def __init__(self, address: _Optional[str] = ..., zone: _Optional[str] = ..., region: _Optional[str] = ...) -> None: ...
 
 class PreviewRequest(_message.Message):
     __slots__ = ("change_broker", "move_replica")
@@ -969,13 +973,41 @@ class ChangeBrokerResponse(_message.Message):
     replicas: int
     def __init__(self, state: _Optional[str] = ..., replicas: _Optional[int] = ...) -> None: ...
 
+class Regions(_message.Message):
+    __slots__ = ("leaders", "standby")
+    LEADERS_FIELD_NUMBER: _ClassVar[int]
+    STANDBY_FIELD_NUMBER: _ClassVar[int]
+    leaders: _containers.RepeatedScalarFieldContainer[str]
+    standby: str
+    def __init__(self, leaders: _Optional[_Iterable[str]] = ..., standby: _Optional[str] = ...) -> None: ...
+
+class SetRegionsRequest(_message.Message):
+    __slots__ = ("leaders", "standby")
+    LEADERS_FIELD_NUMBER: _ClassVar[int]
+    STANDBY_FIELD_NUMBER: _ClassVar[int]
+    leaders: RegionList
+    standby: str
+    def __init__(self, leaders: _Optional[_Union[RegionList, _Mapping]] = ..., standby: _Optional[str] = ...) -> None: ...
+
+class RegionList(_message.Message):
+    __slots__ = ("regions",)
+    REGIONS_FIELD_NUMBER: _ClassVar[int]
+    regions: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, regions: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class SetRegionsResponse(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
 class RescueRequest(_message.Message):
-    __slots__ = ("confirm_lost", "confirm_empty_shards")
+    __slots__ = ("confirm_lost", "confirm_empty_shards", "promote_region")
     CONFIRM_LOST_FIELD_NUMBER: _ClassVar[int]
     CONFIRM_EMPTY_SHARDS_FIELD_NUMBER: _ClassVar[int]
+    PROMOTE_REGION_FIELD_NUMBER: _ClassVar[int]
     confirm_lost: _containers.RepeatedScalarFieldContainer[str]
     confirm_empty_shards: bool
-    def __init__(self, confirm_lost: _Optional[_Iterable[str]] = ..., confirm_empty_shards: bool = ...) -> None: ...
+    promote_region: str
+    def __init__(self, confirm_lost: _Optional[_Iterable[str]] = ..., confirm_empty_shards: bool = ..., promote_region: _Optional[str] = ...) -> None: ...
 
 class RescueResponse(_message.Message):
     __slots__ = ("lost", "shards", "done", "ends_upgrade")
@@ -1148,7 +1180,7 @@ class StatusRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class NodeStatus(_message.Message):
-    __slots__ = ("name", "role", "state", "leaders", "lag", "api", "zone", "version", "connections", "draining", "disk", "ahead_ms", "consumers", "faults", "cordoned")
+    __slots__ = ("name", "role", "state", "leaders", "lag", "api", "zone", "version", "connections", "draining", "disk", "ahead_ms", "consumers", "faults", "cordoned", "region")
     NAME_FIELD_NUMBER: _ClassVar[int]
     ROLE_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
@@ -1164,6 +1196,7 @@ class NodeStatus(_message.Message):
     CONSUMERS_FIELD_NUMBER: _ClassVar[int]
     FAULTS_FIELD_NUMBER: _ClassVar[int]
     CORDONED_FIELD_NUMBER: _ClassVar[int]
+    REGION_FIELD_NUMBER: _ClassVar[int]
     name: str
     role: str
     state: str
@@ -1179,7 +1212,8 @@ class NodeStatus(_message.Message):
     consumers: _containers.RepeatedScalarFieldContainer[str]
     faults: _containers.RepeatedCompositeFieldContainer[NodeFault]
     cordoned: bool
-    def __init__(self, name: _Optional[str] = ..., role: _Optional[str] = ..., state: _Optional[str] = ..., leaders: _Optional[int] = ..., lag: _Optional[int] = ..., api: _Optional[str] = ..., zone: _Optional[str] = ..., version: _Optional[str] = ..., connections: _Optional[int] = ..., draining: bool = ..., disk: _Optional[_Union[DiskStatus, _Mapping]] = ..., ahead_ms: _Optional[int] = ..., consumers: _Optional[_Iterable[str]] = ..., faults: _Optional[_Iterable[_Union[NodeFault, _Mapping]]] = ..., cordoned: bool = ...) -> None: ...
+    region: str
+    def __init__(self, name: _Optional[str] = ..., role: _Optional[str] = ..., state: _Optional[str] = ..., leaders: _Optional[int] = ..., lag: _Optional[int] = ..., api: _Optional[str] = ..., zone: _Optional[str] = ..., version: _Optional[str] = ..., connections: _Optional[int] = ..., draining: bool = ..., disk: _Optional[_Union[DiskStatus, _Mapping]] = ..., ahead_ms: _Optional[int] = ..., consumers: _Optional[_Iterable[str]] = ..., faults: _Optional[_Iterable[_Union[NodeFault, _Mapping]]] = ..., cordoned: bool = ..., region: _Optional[str] = ...) -> None: ...
 
 class DiskStatus(_message.Message):
     __slots__ = ("size_bytes", "free_bytes", "spare_bytes")
@@ -1192,7 +1226,7 @@ class DiskStatus(_message.Message):
     def __init__(self, size_bytes: _Optional[int] = ..., free_bytes: _Optional[int] = ..., spare_bytes: _Optional[int] = ...) -> None: ...
 
 class ShardStatus(_message.Message):
-    __slots__ = ("shard", "leader", "term", "last_log_index", "applied_index", "quorum", "voters", "learners", "durable_checkpoint", "bytes", "initialized", "settled", "under_replicated", "voter_ids", "learner_ids", "first_slot", "end_slot", "replicas", "parent", "splitting_into")
+    __slots__ = ("shard", "leader", "term", "last_log_index", "applied_index", "quorum", "voters", "learners", "durable_checkpoint", "bytes", "initialized", "settled", "under_replicated", "voter_ids", "learner_ids", "first_slot", "end_slot", "replicas", "parent", "standby_lag_ms", "splitting_into")
     SHARD_FIELD_NUMBER: _ClassVar[int]
     LEADER_FIELD_NUMBER: _ClassVar[int]
     TERM_FIELD_NUMBER: _ClassVar[int]
@@ -1212,6 +1246,7 @@ class ShardStatus(_message.Message):
     END_SLOT_FIELD_NUMBER: _ClassVar[int]
     REPLICAS_FIELD_NUMBER: _ClassVar[int]
     PARENT_FIELD_NUMBER: _ClassVar[int]
+    STANDBY_LAG_MS_FIELD_NUMBER: _ClassVar[int]
     SPLITTING_INTO_FIELD_NUMBER: _ClassVar[int]
     shard: int
     leader: str
@@ -1232,8 +1267,9 @@ class ShardStatus(_message.Message):
     end_slot: int
     replicas: _containers.RepeatedCompositeFieldContainer[ReplicaStatus]
     parent: int
+    standby_lag_ms: int
     splitting_into: int
-    def __init__(self, shard: _Optional[int] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., last_log_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., quorum: bool = ..., voters: _Optional[_Iterable[str]] = ..., learners: _Optional[_Iterable[str]] = ..., durable_checkpoint: _Optional[int] = ..., bytes: _Optional[int] = ..., initialized: bool = ..., settled: bool = ..., under_replicated: bool = ..., voter_ids: _Optional[_Iterable[int]] = ..., learner_ids: _Optional[_Iterable[int]] = ..., first_slot: _Optional[int] = ..., end_slot: _Optional[int] = ..., replicas: _Optional[_Iterable[_Union[ReplicaStatus, _Mapping]]] = ..., parent: _Optional[int] = ..., splitting_into: _Optional[int] = ...) -> None: ...
+    def __init__(self, shard: _Optional[int] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., last_log_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., quorum: bool = ..., voters: _Optional[_Iterable[str]] = ..., learners: _Optional[_Iterable[str]] = ..., durable_checkpoint: _Optional[int] = ..., bytes: _Optional[int] = ..., initialized: bool = ..., settled: bool = ..., under_replicated: bool = ..., voter_ids: _Optional[_Iterable[int]] = ..., learner_ids: _Optional[_Iterable[int]] = ..., first_slot: _Optional[int] = ..., end_slot: _Optional[int] = ..., replicas: _Optional[_Iterable[_Union[ReplicaStatus, _Mapping]]] = ..., parent: _Optional[int] = ..., standby_lag_ms: _Optional[int] = ..., splitting_into: _Optional[int] = ...) -> None: ...
 
 class ReplicaStatus(_message.Message):
     __slots__ = ("broker", "applied_index", "bytes")
@@ -1246,7 +1282,7 @@ class ReplicaStatus(_message.Message):
     def __init__(self, broker: _Optional[str] = ..., applied_index: _Optional[int] = ..., bytes: _Optional[int] = ...) -> None: ...
 
 class StatusResponse(_message.Message):
-    __slots__ = ("cluster_id", "placement_version", "nodes", "shards", "backup_ms", "restoring", "restoring_apps", "frozen_apps", "time_ms")
+    __slots__ = ("cluster_id", "placement_version", "nodes", "shards", "backup_ms", "restoring", "restoring_apps", "frozen_apps", "time_ms", "regions")
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     PLACEMENT_VERSION_FIELD_NUMBER: _ClassVar[int]
     NODES_FIELD_NUMBER: _ClassVar[int]
@@ -1256,6 +1292,7 @@ class StatusResponse(_message.Message):
     RESTORING_APPS_FIELD_NUMBER: _ClassVar[int]
     FROZEN_APPS_FIELD_NUMBER: _ClassVar[int]
     TIME_MS_FIELD_NUMBER: _ClassVar[int]
+    REGIONS_FIELD_NUMBER: _ClassVar[int]
     cluster_id: str
     placement_version: int
     nodes: _containers.RepeatedCompositeFieldContainer[NodeStatus]
@@ -1265,7 +1302,8 @@ class StatusResponse(_message.Message):
     restoring_apps: _containers.RepeatedScalarFieldContainer[str]
     frozen_apps: _containers.RepeatedScalarFieldContainer[str]
     time_ms: int
-    def __init__(self, cluster_id: _Optional[str] = ..., placement_version: _Optional[int] = ..., nodes: _Optional[_Iterable[_Union[NodeStatus, _Mapping]]] = ..., shards: _Optional[_Iterable[_Union[ShardStatus, _Mapping]]] = ..., backup_ms: _Optional[int] = ..., restoring: bool = ..., restoring_apps: _Optional[_Iterable[str]] = ..., frozen_apps: _Optional[_Iterable[str]] = ..., time_ms: _Optional[int] = ...) -> None: ...
+    regions: Regions
+    def __init__(self, cluster_id: _Optional[str] = ..., placement_version: _Optional[int] = ..., nodes: _Optional[_Iterable[_Union[NodeStatus, _Mapping]]] = ..., shards: _Optional[_Iterable[_Union[ShardStatus, _Mapping]]] = ..., backup_ms: _Optional[int] = ..., restoring: bool = ..., restoring_apps: _Optional[_Iterable[str]] = ..., frozen_apps: _Optional[_Iterable[str]] = ..., time_ms: _Optional[int] = ..., regions: _Optional[_Union[Regions, _Mapping]] = ...) -> None: ...
 
 class NodeFault(_message.Message):
     __slots__ = ("kind", "peer", "text")
