@@ -282,6 +282,12 @@ impl Device {
         Ok(())
     }
 
+    /// What a sign-out would erase although the archive is current.
+    pub(crate) async fn count_unarchived(&self) -> Result<pb::Unarchived> {
+        let counts = vault::count_unarchived(&self.context).await?;
+        Ok(pb::Unarchived { drafts: counts.drafts + Group::unsettled(&self.context).await?.len() as u32, ..counts })
+    }
+
     /// As [`Group::sweep`]. It does not wait for a group, whose holder may be waiting for a connection.
     async fn sweep_unsettled(&self) -> Result<u64> {
         let mut due_ms = u64::MAX;

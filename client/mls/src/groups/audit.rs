@@ -62,6 +62,7 @@ impl Group {
         let id = ids::user_id(&context.app, user);
         self.roster.participants.retain(|participant| participant != user);
         self.roster.departed.retain(|departed| departed[..] != id);
+        self.roster.may_return.retain(|departed| departed[..] != id);
         if !added {
             if self.roster.departed.len() >= DEPARTED {
                 self.roster.departed.remove(0);
@@ -74,6 +75,14 @@ impl Group {
             }
         }
         self.roster_changed();
+    }
+
+    /// A new era, which begins with a restore, can undo the removals that were seen before.
+    pub(super) fn note_era(&mut self, next_seq: u64) {
+        if is_later_era(self.state.position, next_seq) && self.roster.may_return != self.roster.departed {
+            self.roster.may_return = self.roster.departed.clone();
+            self.roster_changed();
+        }
     }
 
     /// Users can have come and gone in a range that this device was not shown.
@@ -130,7 +139,7 @@ impl Group {
         }
         let gone = self.has_departed(context, user) && !self.roster.participants.iter().any(|listed| listed == user);
         // A restore can have brought the user back for a time that the server's list no longer shows.
-        let has_returned = gone && is_later_era(0, self.state.position);
+        let has_returned = gone && self.roster.may_return.iter().any(|id| id[..] == ids::user_id(&context.app, user));
         if has_returned {
             identity.warn(context, WarningKind::MemberReturned, &self.conversation, user, "").await?;
         }

@@ -239,6 +239,7 @@ impl Group {
         if last <= self.state.position {
             return Ok(());
         }
+        self.note_era(last.saturating_add(u64::from(matches!(entry, Entry::Hidden(_)))));
         match entry {
             Entry::Hidden(hidden) => {
                 // What it hides can be shown later, with a later stamp.

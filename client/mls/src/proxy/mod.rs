@@ -95,7 +95,7 @@ impl Device {
                 self.settle().await?;
                 identity.sync_archive(context, it).await
             }),
-            "CountUnarchived" => local(request, |_: pb::CountUnarchivedRequest| vault::count_unarchived(context)),
+            "CountUnarchived" => local(request, |_: pb::CountUnarchivedRequest| self.count_unarchived()),
             "SyncResends" => local(request, |it| self.sync_resends(it)),
             "ListWaiting" => {
                 local(request, |it: pb::ConversationRequest| async move { self.list_waiting(&it.conversation).await })

@@ -165,16 +165,21 @@ fn a_removal_is_committed_although_the_server_does_not_ask_for_it() {
 
 #[test]
 fn a_removed_user_cannot_speak_before_the_next_commit() {
-    let (server, [ann, bob]) = chat(["ann", "bob"]);
-    ann.send("one");
-    let seq = bob.send("late");
-    let mut state = server.state();
-    let conversation = state.conversation(CHAT);
-    let late = conversation.events.remove(&seq).unwrap();
-    conversation.remove("bob");
-    conversation.append(late.header, late.body);
-    drop(state);
-    assert_eq!(ann.read(), ["one", "!FORGED"]);
+    for was_restored in [false, true] {
+        let (server, [ann, bob]) = chat(["ann", "bob"]);
+        ann.send("one");
+        if was_restored {
+            server.state().conversation(CHAT).jump();
+        }
+        let seq = bob.send("late");
+        let mut state = server.state();
+        let conversation = state.conversation(CHAT);
+        let late = conversation.events.remove(&seq).unwrap();
+        conversation.remove("bob");
+        conversation.append(late.header, late.body);
+        drop(state);
+        assert_eq!(ann.read(), ["one", "!FORGED"], "restored before the removal: {was_restored}");
+    }
 }
 
 #[test]

@@ -195,7 +195,7 @@ fn own_vanishing_messages_and_drafts_count_as_unarchived() {
     block_on(vault::set_draft(&bob.device.context, CHAT, "half a".into())).unwrap();
     let count = |peer: &Peer| {
         peer.visit();
-        let counts = block_on(vault::count_unarchived(&peer.device.context)).unwrap();
+        let counts = block_on(peer.device.count_unarchived()).unwrap();
         (counts.drafts, counts.vanishing)
     };
     assert_eq!([count(&ann), count(&bob)], [(0, 1), (1, 0)]);
@@ -211,6 +211,7 @@ fn a_removed_sender_keeps_a_message_that_it_has_not_read_back() {
     server.state().conversation(CHAT).remove("bob");
     server.state().now_ms += 10 * DAY_MS;
     bob.visit();
+    assert_eq!(block_on(bob.device.count_unarchived()).unwrap().drafts, 1, "a sign-out must ask first");
     server.state().conversation(CHAT).add("bob");
     assert_eq!(bob.visit(), ["one", "last words"]);
 }
