@@ -302,6 +302,8 @@ test("the chat shows, saves and forwards encrypted files", async ({ cluster, dev
   const photo = await drawn(al.page, "tower.jpg", 1200, 800);
   await pick(al, photo, plain("page.html", "<script>alert(1)</script>", "text/html"));
   await al.say("two files");
+  // The viewer of a send that still waits closes when its message takes its place.
+  await expect(al.page.locator("article[data-seq]", { hasText: "two files" })).toBeVisible();
   const width = (image: HTMLImageElement): unknown => image.src.startsWith("blob:") && image.naturalWidth;
   await expect.poll(() => al.button("Photo: tower.jpg").locator("img").last().evaluate(width)).toBe(800);
   const saved = await downloaded(al.page, al.page.getByRole("link", { name: /page\.html/ }));

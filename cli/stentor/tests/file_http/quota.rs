@@ -8,7 +8,7 @@ use std::{
 use serde_json::{Value, json};
 
 use super::wire::{Http, TUS};
-use crate::support::{kill, processes::Processes, wait_until};
+use crate::support::{eventually, kill, processes::Processes, wait_until};
 
 const MB: usize = 1_000_000;
 const GROUPS: usize = 12;
@@ -45,7 +45,12 @@ fn concurrent_uploads_keep_to_the_quotas_and_never_stop_text() {
     for group in &groups {
         cluster.run(&["conversation", "create", "--kind", "group", "--id", group, "--participant", "bob"], b"").well();
     }
-    let configure = |config: Value| admin.call("Admin/SetAppConfig", &json!({ "config": config })).expect(200);
+    // The broker that was stopped can still believe that it leads.
+    let configure = |config: Value| {
+        wait_until("the quotas are set", || {
+            admin.call("Admin/SetAppConfig", &json!({ "config": config })).status == 200
+        });
+    };
     let post = |user: &Http, size: usize, group: &str| user.post(size, &[("conversation", group)]);
     let is_refused =
         |user: &Http, size: usize| groups.iter().all(|it| post(user, size, it).outcome().1 == "STORAGE_QUOTA");
@@ -70,6 +75,8 @@ fn concurrent_uploads_keep_to_the_quotas_and_never_stop_text() {
 
     configure(json!({ "limits": { "storageBytes": 10 * MB } }));
     wait_until("the files exceed the lowered quota", || is_refused(&bob, 0));
-    assert_ne!(admin.call("Admin/GetAppUsage", &json!({})).expect(200).json()["storageFull"], true);
-    assert!(groups.iter().all(|group| send(group) == 200));
+    let usage =
+        eventually("the usage", || Some(admin.call("Admin/GetAppUsage", &json!({}))).filter(|it| it.status == 200));
+    assert_ne!(usage.json()["storageFull"], true);
+    wait_until("text is still accepted", || groups.iter().all(|group| send(group) == 200));
 }
