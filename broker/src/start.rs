@@ -210,6 +210,7 @@ fn run_tasks(node: &Arc<Node>, is_new: bool) {
     node.run(crate::cluster::clock_watch::run(node.clone()));
     node.run(scrub::run(node.clone()));
     node.run(crate::tasks::client_ids::run(node.clone()));
+    node.run(crate::tasks::list_repair::run(node.clone()));
     node.run(runner::poll(node.clone()));
     node.run(retention::run(node.clone()));
     node.run(crate::tasks::feeds::run(node.clone()));

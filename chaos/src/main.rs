@@ -86,9 +86,23 @@ enum Mode {
         #[arg(long, default_value_t = 300, value_parser = clap::value_parser!(u64).range(1..=80_000))]
         seconds: u64,
     },
-    /// What `table` starts in a row's namespaces.
+    /// Runs a program beside the cluster of a row, with its latencies and without its fault.
+    Beside {
+        /// The row.
+        #[arg(value_parser = PossibleValuesParser::new(known_rows().map(|it| it.name)), hide_possible_values = true)]
+        row: String,
+        /// The program and its arguments. It gets the cluster's folder as `STENTOR_DIR`.
+        #[arg(last = true, required = true)]
+        program: Vec<String>,
+    },
+    /// What `table` and `beside` start in a row's namespaces.
     #[command(hide = true)]
-    Row { name: String, seconds: u64 },
+    Row {
+        name: String,
+        seconds: u64,
+        #[arg(last = true)]
+        program: Vec<String>,
+    },
 }
 
 fn known_rows() -> impl Iterator<Item = Row> {
@@ -153,8 +167,16 @@ async fn run(args: &Args, stop: &Notify) -> Result<bool, ClusterError> {
             let outcome = table::remote(gateways, rand::random(), usize::from(*conversations), end).await?;
             publish(args, stream::iter([outcome])).await
         }
-        Some(Mode::Row { name, seconds }) => {
+        Some(Mode::Beside { row, program }) => {
+            let Some(row) = known_rows().find(|it| it.name == row) else { return Ok(false) };
+            let what = "create the namespaces".into();
+            row.run_program(&binary()?, program).await.map_err(|source| ClusterError::Io { what, source })
+        }
+        Some(Mode::Row { name, seconds, program }) => {
             let Some(row) = known_rows().find(|row| row.name == name) else { return Ok(false) };
+            if let Some((program, args)) = program.split_first() {
+                return row.run_program_here(binary()?, program, args).await;
+            }
             print(&row.run_here(binary()?, args.seed, Duration::from_secs(*seconds)).await?, true);
             Ok(true)
         }

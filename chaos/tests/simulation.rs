@@ -207,6 +207,15 @@ fn clusters_that_grow_and_replace_their_brokers_keep_every_promise() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
+/// The usual faults and splits, with 60 ms between all brokers. `STENTOR_SEEDS` runs others.
+#[test]
+fn three_regions_keep_every_promise() {
+    let plan = Plan { regions: &["a", "b", "c"], shards: 1, splits: 2, background: false, ..Plan::default() };
+    for report in seeds_or(0..2).map(|seed| run(seed, &plan)) {
+        assert!(report.violations.is_empty(), "{report}");
+    }
+}
+
 #[test]
 fn a_cluster_serves_and_tells_the_truth_while_a_fault_lasts() {
     let mut wrong = Vec::new();

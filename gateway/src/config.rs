@@ -15,7 +15,7 @@ use stentor_engine::{
     rate::{Meter, Rates},
 };
 use stentor_gossip::GossipConfig;
-use stentor_proto::{frame, ids::BrokerId};
+use stentor_proto::{frame, ids::BrokerId, internal::NodeReport};
 use stentor_telemetry::TracesConfig;
 pub use stentor_transport::config::ConfigError;
 use stentor_transport::{
@@ -49,8 +49,12 @@ pub struct GatewayConfig {
     pub address: Option<Address>,
     /// Where probes and metrics are served (plain HTTP).
     pub http_listen: Address,
-    /// The brokers, at least one; the placement tells which of them hold what.
+    /// Where brokers are; the placement tells of the others, and which of them hold what.
+    #[serde(default)]
     pub brokers: Vec<BrokerAddress>,
+    /// Peer addresses of brokers for the first contact, beside `brokers`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub seeds: Vec<Address>,
     /// This node's certificate and the CA that signed it.
     pub tls: TlsFiles,
     /// A certificate of a public authority, for callers and devices that are not told of the cluster's.
@@ -213,6 +217,7 @@ impl GatewayConfig {
             http_listen,
             brokers,
             tls,
+            seeds: Vec::new(),
             address: None,
             public_tls: None,
             zone: None,
@@ -259,6 +264,16 @@ impl GatewayConfig {
         own.map(|own| if own.port() == 0 { own.with_port(port) } else { own.clone() }.to_string()).unwrap_or_default()
     }
 
+    /// The peer addresses that are known before any placement.
+    pub(crate) fn first_contacts(&self) -> Vec<Address> {
+        self.brokers.iter().map(|broker| &broker.peer_addr).chain(&self.seeds).cloned().collect()
+    }
+
+    /// How this node names itself to brokers.
+    pub(crate) fn report(&self) -> NodeReport {
+        NodeReport { name: self.name.clone(), region: self.region.clone().unwrap_or_default(), ..NodeReport::default() }
+    }
+
     /// Which connections the gateway admits.
     pub(crate) fn admission(&self) -> Result<Admission, BadNetwork> {
         Admission::new(&self.trusted_proxies, self.limits.connections_per_address.map_or(0, NonZeroUsize::get))
@@ -282,7 +297,7 @@ impl NodeConfig for GatewayConfig {
         found.extend(self.search.contradictions());
         found.extend(self.worker.contradictions());
         let mut unless = |is_well: bool, what: &str| found.extend((!is_well).then(|| what.to_owned()));
-        unless(!self.brokers.is_empty(), "`brokers` is empty");
+        unless(!self.first_contacts().is_empty(), "`brokers` is empty, and there are no `seeds`");
         let mut numbers: Vec<u32> = self.brokers.iter().map(|b| b.broker.0).collect();
         numbers.sort_unstable();
         unless(numbers.first() != Some(&0), "`broker` counts from 1");
@@ -368,6 +383,9 @@ key = "g.key"
     fn values_that_contradict_are_refused() {
         let bad = |text: String| matches!(GatewayConfig::from_toml(&text), Err(ConfigError::Contradiction(_)));
         assert!(bad(GOOD.replace("broker = 1", "broker = 0")));
+        let unlisted =
+            GOOD.replace("[[brokers]]\nbroker = 1\nname = \"broker-1\"\npeer_addr = \"127.0.0.1:7411\"\n", "");
+        assert!(bad(unlisted.clone()) && !bad(format!("seeds = [\"brokers.internal:7411\"]\n{unlisted}")));
         assert!(bad(format!("origins = [\"*\"]\n{GOOD}")));
         assert!(bad(format!("trusted_proxies = [\"proxy.example\"]\n{GOOD}")));
         assert!(bad(format!("{GOOD}\n[limits]\nmax_body_bytes = 65536")));

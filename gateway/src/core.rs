@@ -159,7 +159,7 @@ impl Core {
         let limits = (RateLimiter::new(config.limits.rates()), config.limits.max_body_bytes);
         Self {
             services: Services::new(host.clone(), outbound, MediaServers::default(), limits, metrics.of_handlers()),
-            links: Links::new(&host, &config.name, metrics.faults.clone()),
+            links: Links::new(&host, config.report(), metrics.faults.clone()),
             access_sources: crate::access::Sources::new(&config.name),
             config,
             host,

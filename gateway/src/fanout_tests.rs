@@ -28,7 +28,7 @@ struct World {
 
 impl World {
     fn new() -> Self {
-        let links = Links::new(&Default::default(), "gateway", Default::default());
+        let links = Links::new(&Default::default(), Default::default(), Default::default());
         let app = AppId::new("app").unwrap();
         let (metrics, sessions) = (Metrics::default(), Sessions::default());
         Self { links, metrics, sessions, receipts: Receipts::default(), fanout: Fanout::new(SHARD), app }

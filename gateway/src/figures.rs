@@ -38,7 +38,7 @@ impl FanoutFigure {
             let place = all.enter(inbox);
             fanout.watch(&app, Topic::Conversation("conversation"), place, inbox);
         }
-        let links = Links::new(&Default::default(), "gateway", Default::default());
+        let links = Links::new(&Default::default(), Default::default(), Default::default());
         let (metrics, receipts) = (Metrics::default(), Receipts::default());
         Ok(Self { links, metrics, sessions: all, receipts, fanout, inboxes })
     }

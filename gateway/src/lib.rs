@@ -256,8 +256,7 @@ async fn gossip(
         follows_splits: true,
         ..NodeCard::default()
     };
-    let seeds = config.brokers.iter().map(|broker| broker.peer_addr.clone()).collect();
-    stentor_gossip::start(host, &config.gossip, (usual, seeds), card, tasks).await
+    stentor_gossip::start(host, &config.gossip, (usual, config.first_contacts()), card, tasks).await
 }
 
 impl Gateway {

@@ -93,8 +93,8 @@ pub(crate) struct Links {
 }
 
 impl Links {
-    pub(crate) fn new(host: &Host, name: &str, faults: stentor_api::FaultGauges) -> Self {
-        let uplinks = Uplinks::new(host.clone(), NodeReport { name: name.into(), ..NodeReport::default() }, faults);
+    pub(crate) fn new(host: &Host, own: NodeReport, faults: stentor_api::FaultGauges) -> Self {
+        let uplinks = Uplinks::new(host.clone(), own, faults);
         Self { uplinks, links: ArcSwap::default() }
     }
 

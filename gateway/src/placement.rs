@@ -91,8 +91,7 @@ async fn ask(core: Arc<Core>, tls: ClientTls, watcher: Watcher) {
     let mut failures = 0;
     for turn in 0usize.. {
         // Those of the configuration first: they are there before anything else is known.
-        let configured = core.config.brokers.iter().map(|broker| broker.peer_addr.clone());
-        let mut places: Vec<Address> = configured.collect();
+        let mut places = core.config.first_contacts();
         for known in core.brokers().iter() {
             if !places.contains(&known.addr) {
                 places.push(known.addr.clone());

@@ -51,8 +51,12 @@ pub struct WorkerNodeConfig {
     pub name: String,
     /// Where probes and metrics are served (plain HTTP).
     pub http_listen: Address,
-    /// The brokers, at least one.
+    /// Where brokers are.
+    #[serde(default)]
     pub brokers: Vec<BrokerAddress>,
+    /// Peer addresses of brokers for the first contact, beside `brokers`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub seeds: Vec<Address>,
     /// A certificate with the gateway's role, and the CA that signed it.
     pub tls: TlsFiles,
     /// The node's zone.
@@ -96,6 +100,7 @@ impl WorkerNodeConfig {
     /// The settings of the node's `Core`. Nothing listens at their `quic_listen`.
     fn into_core(self) -> GatewayConfig {
         GatewayConfig {
+            seeds: self.seeds,
             zone: self.zone,
             zone_file: self.zone_file,
             region: self.region,

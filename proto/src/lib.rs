@@ -64,7 +64,7 @@ pub use stentor::internal::v1 as internal;
 /// The protocols of the lines on the peer port, negotiated by ALPN.
 #[cfg(feature = "server")]
 pub mod line {
-    use crate::internal::{AttachHello, GatewayFrame, Heads, gateway_frame::Frame};
+    use crate::internal::{AttachHello, GatewayFrame, Heads, NodeReport, gateway_frame::Frame};
 
     /// A line protocol and the versions that this build supports. Consecutive releases share at least one version, and
     /// a line uses the newest that both ends support.
@@ -101,8 +101,9 @@ pub mod line {
     /// The first frames on [`ATTACH`]: the caller's identity, and a query for a nonexistent shard, which every broker
     /// answers at once. Send nothing else before the response: a broker of another cluster, or of none yet, closes the
     /// line, which would leave the outcome of further frames unknown.
-    pub fn greeting(caller: &str, cluster_id: String) -> [GatewayFrame; 2] {
-        let hello = Frame::Hello(AttachHello { gateway: caller.to_owned(), cluster_id, follows_splits: true });
+    pub fn greeting(caller: &NodeReport, cluster_id: String) -> [GatewayFrame; 2] {
+        let (gateway, region) = (caller.name.clone(), caller.region.clone());
+        let hello = Frame::Hello(AttachHello { gateway, cluster_id, follows_splits: true, region });
         let question = Frame::Heads(Heads { shard: u32::MAX, ..Heads::default() });
         [hello, question].map(|frame| GatewayFrame { frame: Some(frame) })
     }

@@ -224,6 +224,12 @@ pub struct StoreTuning {
     pub tail_bytes: usize,
     /// Log kept below a shard's own checkpoint for slower replicas, in bytes.
     pub keep_log_bytes: u64,
+    /// The most log that is kept for replicas that are absent or catching up, in bytes over all shards.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub catch_up_log_bytes: Option<u64>,
+    /// How long it is kept for an absent broker, in ms.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub catch_up_log_ms: Option<u64>,
     /// The shortest time, in ms, from the checkpoint after a deletion until the log is purged past it.
     pub erase_after_ms: u64,
     /// The deadline for removing deleted content from the files. The default depends on the cluster.
@@ -249,6 +255,8 @@ impl Default for StoreTuning {
             undurable_log_bytes: store.undurable_log_bytes,
             tail_bytes: store.tail_bytes,
             keep_log_bytes: store.keep_log_bytes,
+            catch_up_log_bytes: None,
+            catch_up_log_ms: None,
             erase_after_ms: scrub::AFTER_MS,
             erase_within: None,
             erase_bytes_per_s: None,
@@ -332,6 +340,7 @@ impl BrokerConfig {
             undurable_log_bytes: self.store.undurable_log_bytes,
             tail_bytes: self.store.tail_bytes,
             keep_log_bytes: self.store.keep_log_bytes,
+            catch_up_log_bytes: self.store.catch_up_log_bytes,
         }
     }
 }

@@ -80,6 +80,10 @@ pub(crate) struct Metrics {
     pub(crate) exposed: Family<[(&'static str, String); 2], Gauge>,
     /// The age in seconds of the oldest entry that the standby region lacks, in the shards led here.
     pub(crate) standby_lag: Gauge<f64, std::sync::atomic::AtomicU64>,
+    /// Bytes that are exchanged with other regions, by region and kind.
+    pub(crate) region_bytes: Family<[(&'static str, String); 2], Counter>,
+    /// Bytes that compression has saved there.
+    pub(crate) region_saved_bytes: Counter,
     /// What the data directory's file system has free, and in all.
     pub(crate) disk: (Gauge, Gauge),
     /// When the newest complete backup was begun, in seconds since the Unix epoch; 0: there is none.
@@ -176,10 +180,7 @@ impl Metrics {
         broker.register("apply_lag_entries", "Entries committed and not applied", self.apply_lag.clone());
         let help = "Entries that the slowest replica of a shard led here lacks";
         broker.register("replication_lag_entries", help, self.replication_lag.clone());
-        let help = "Shards that have no majority without this region, or this zone of it; from the meta shard's leader";
-        broker.register("exposed_shards", help, self.exposed.clone());
-        let help = "Age of the oldest committed entry that the standby region lacks, in the shards led here";
-        broker.register("standby_lag_seconds", help, self.standby_lag.clone());
+        self.register_regions(broker);
         let help = "When the newest complete backup was begun, in seconds since the Unix epoch; 0: there is none";
         broker.register("last_backup_timestamp_seconds", help, self.last_backup.clone());
         broker.register("ack_seconds", "Time until a message is acknowledged, by stage", self.ack.family.clone());
@@ -187,6 +188,19 @@ impl Metrics {
         store.register("fsync_seconds", "Time to write and fsync a batch of the log", self.fsync.clone());
         store.register("disk_free_bytes", "Free on the file system of the data directory", self.disk.0.clone());
         store.register("disk_size_bytes", "Size of the file system of the data directory", self.disk.1.clone());
+    }
+
+    fn register_regions(&self, broker: &mut Registry) {
+        let help = "Shards that have no majority without this region, or this zone of it; from the meta shard's leader";
+        broker.register("exposed_shards", help, self.exposed.clone());
+        let help = "Age of the oldest committed entry that the standby region lacks, in the shards led here";
+        broker.register("standby_lag_seconds", help, self.standby_lag.clone());
+        // A metric without a series would look like a missing one.
+        drop(self.region_bytes.get_or_create(&[("region", String::new()), ("kind", String::new())]));
+        let help = "Bytes exchanged with another region, by kind: raft, snapshot or call. Only one end counts them";
+        broker.register("region_bytes", help, self.region_bytes.clone());
+        let help = "Bytes to other regions that compression has saved";
+        broker.register("region_saved_bytes", help, self.region_saved_bytes.clone());
     }
 
     /// Registers the metrics above and the broker's identity.

@@ -186,7 +186,8 @@ pub(crate) async fn identify(node: &Node, asked: &IdentifyRequest) -> IdentifyRe
     // Who is the newest directory of its broker as far as known here does not ask for its shards.
     let is_replaced = asked.incarnation > 0 && view.as_ref().is_some_and(|view| view.is_replaced(asking));
     let hosted = if is_replaced { node.replicas.all() } else { Arc::default() };
-    let fenced = asked.cluster_id == cluster_id && node.links.is_fenced(asking);
+    let is_lost = node.links.is_fenced(asking) || view.as_ref().is_some_and(|view| view.has_lost_join(asking));
+    let fenced = asked.cluster_id == cluster_id && is_lost;
     IdentifyResponse {
         replaced: hosted.iter().filter(|h| h.has_replaced(asking)).map(|h| h.shard.0).collect(),
         cluster_id,

@@ -9,8 +9,10 @@ use tokio::time::Instant;
 
 use crate::{node::Node, replica::shard::HostedShard};
 
-/// How long log is kept for a broker that does not answer.
+/// How long log is kept for a broker that does not answer, unless configured.
 const ABSENCE: Duration = Duration::from_secs(15 * 60);
+/// The same for one in another region. An absent region is not replaced, and its snapshots are expensive.
+const REGION_ABSENCE: Duration = Duration::from_secs(24 * 60 * 60);
 /// How long after the last chunk of a snapshot its receiver may take to install it and catch up.
 const SNAPSHOT_GRACE: Duration = Duration::from_secs(60);
 /// How long the whole of `keep_log_bytes` is kept while no replica is behind. A start writes the kept log twice.
@@ -19,8 +21,8 @@ const KEEP_AGE: Duration = Duration::from_secs(60);
 /// Why other replicas need this one's log.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Lag {
-    /// The broker of one does not answer. Followers keep log for it too, since they can become the leader.
-    is_absent: bool,
+    /// If the broker of one does not answer: how long its log is kept. Followers keep it too, since they can become the leader.
+    absence: Option<Duration>,
     /// If this replica leads and another one lacks checkpointed entries: how far the slowest is.
     catching_up: Option<Option<RaftLogId>>,
     /// This replica is sending a snapshot, or has just sent one.
@@ -34,6 +36,12 @@ pub(crate) fn lag(node: &Node, hosted: &HostedShard) -> Lag {
     let metrics = metrics.borrow_watched();
     let is_reached = |broker| broker == node.broker || node.links.reaches(broker);
     let reached = metrics.replication.iter().flatten().filter(|(id, _)| is_reached(id.broker));
+    let keep_for = |broker| match node.config.store.catch_up_log_ms {
+        Some(configured_ms) => Duration::from_millis(configured_ms),
+        None if node.links.peer(broker).is_some_and(|peer| peer.remote.load().is_some()) => REGION_ABSENCE,
+        None => ABSENCE,
+    };
+    let members = metrics.membership_config.membership().nodes().map(|(id, _)| id.broker);
     Lag {
         is_sending: node
             .links
@@ -41,7 +49,7 @@ pub(crate) fn lag(node: &Node, hosted: &HostedShard) -> Lag {
             .lock()
             .get(&hosted.shard)
             .is_some_and(|at| at.elapsed() < SNAPSHOT_GRACE),
-        is_absent: metrics.membership_config.membership().nodes().any(|(id, _)| !is_reached(id.broker)),
+        absence: members.filter(|broker| !is_reached(*broker)).map(keep_for).max(),
         catching_up: reached.map(|(_, matched)| *matched).min().filter(|matched| *matched < durable),
     }
 }
@@ -63,10 +71,12 @@ impl LogRetention {
             // Not even for erased data: a purge would cause the next snapshot, and each one delays the erasure.
             return matched.min(position.purgeable);
         }
-        if !lag.is_absent {
-            self.absent.remove(&shard);
-        } else if self.absent.entry(shard).or_insert_with(Instant::now).elapsed() < ABSENCE {
-            return position.must_purge;
+        match lag.absence {
+            None => _ = self.absent.remove(&shard),
+            Some(limit) if self.absent.entry(shard).or_insert_with(Instant::now).elapsed() < limit => {
+                return position.must_purge;
+            }
+            Some(_) => {}
         }
         let purgeable = position.purgeable.max(expired);
         lag.catching_up.map_or(purgeable, |matched| matched.min(purgeable)).max(position.must_purge)
@@ -97,9 +107,9 @@ mod tests {
     async fn kept_log_expires_only_while_no_replica_is_behind() {
         let id = |index| Some(wire::log_id(1, index));
         let mut retention = LogRetention::default();
-        let mut purgeable = |later, is_absent| {
+        let mut purgeable = |later, is_absent: bool| {
             let position = ShardPosition { purgeable: id(10), purgeable_later: id(later), ..ShardPosition::default() };
-            retention.purgeable(ShardId(1), &position, Lag { is_absent, ..Lag::default() })
+            retention.purgeable(ShardId(1), &position, Lag { absence: is_absent.then_some(ABSENCE), ..Lag::default() })
         };
         assert_eq!(purgeable(50, false), id(10));
         tokio::time::advance(KEEP_AGE).await;
@@ -114,8 +124,12 @@ mod tests {
         let id = |index| Some(wire::log_id(1, index));
         let position = ShardPosition { purgeable: id(90), must_purge: id(10), ..ShardPosition::default() };
         let mut retention = LogRetention::default();
-        let mut purgeable = |is_absent, catching_up| {
-            retention.purgeable(ShardId(1), &position, Lag { is_absent, catching_up, is_sending: false })
+        let mut purgeable = |is_absent: bool, catching_up| {
+            retention.purgeable(
+                ShardId(1),
+                &position,
+                Lag { absence: is_absent.then_some(ABSENCE), catching_up, is_sending: false },
+            )
         };
         assert_eq!(purgeable(false, None), id(90));
         assert_eq!(purgeable(false, Some(id(50))), id(50));
@@ -125,7 +139,7 @@ mod tests {
         assert_eq!(purgeable(true, Some(id(50))), id(50), "the replacement of the absent one catches up");
         assert_eq!(purgeable(true, None), id(90));
         assert_eq!((purgeable(false, None), purgeable(true, None)), (id(90), id(10)), "each absence has its own time");
-        let sending = Lag { is_absent: false, catching_up: Some(id(5)), is_sending: true };
+        let sending = Lag { absence: None, catching_up: Some(id(5)), is_sending: true };
         assert_eq!(retention.purgeable(ShardId(1), &position, sending), id(5), "one snapshot must be enough");
     }
 }

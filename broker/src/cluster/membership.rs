@@ -8,7 +8,7 @@ use std::{
 };
 
 use openraft::{ChangeMembers, EmptyNode, Instant as _, Precondition, async_runtime::WatchReceiver};
-use stentor_engine::membership::{Members, Step, caught_up, next_step, next_step_keeping_copy};
+use stentor_engine::membership::{Members, Step, caught_up, next_step, next_step_with_standby};
 use stentor_proto::ids::{ReplicaId, ShardId};
 use stentor_raft_store::types::{RaftLogId, RaftMembership};
 use tokio::task::JoinSet;
@@ -48,7 +48,7 @@ pub(crate) async fn run(node: Arc<Node>) {
         for hosted in parking.ticking(&node.replicas).iter() {
             if !under_way.contains(&hosted.shard)
                 && hosted.ready()
-                && let Some((step, seen)) = due(&view, hosted)
+                && let Some((step, seen)) = due(&node, &view, hosted)
             {
                 under_way.insert(hosted.shard);
                 steps.spawn(take(node.clone(), hosted.clone(), step, seen));
@@ -73,7 +73,7 @@ fn members(membership: &RaftMembership) -> Members {
 }
 
 /// The next step of a shard led here, and the membership that it was decided from.
-fn due(view: &MetaView, hosted: &HostedShard) -> Option<(Step, Option<RaftLogId>)> {
+fn due(node: &Node, view: &MetaView, hosted: &HostedShard) -> Option<(Step, Option<RaftLogId>)> {
     let metrics = hosted.raft.metrics();
     let metrics = metrics.borrow_watched();
     let last = metrics.last_log_index.unwrap_or(0);
@@ -87,9 +87,8 @@ fn due(view: &MetaView, hosted: &HostedShard) -> Option<(Step, Option<RaftLogId>
         heard.is_some_and(|at| at.elapsed() < LEASE) && caught_up(matched, last)
     };
     let members = members(metrics.membership_config.membership());
-    match next_step_keeping_copy(&members, view.goal(hosted.shard), ready, |id| view.is_standby(id.broker)) {
-        // A leader that has become a standby replica would go on leading.
-        Step::Settled | Step::Wait if members.learners.contains(&hosted.own) => Some((Step::Wait, None)),
+    let is_live_standby = |id: ReplicaId| view.is_standby(id.broker) && node.links.reaches(id.broker);
+    match next_step_with_standby((&members, hosted.own), view.goal(hosted.shard), ready, is_live_standby) {
         Step::Settled | Step::Wait => None,
         step => Some((step, *metrics.membership_config.log_id())),
     }
@@ -102,9 +101,9 @@ fn is_demotion(node: &Node, hosted: &HostedShard, step: &Step) -> bool {
     leaving.any(|id| view.is_standby(id.broker) && view.goal(hosted.shard).has(id))
 }
 
-/// Proposes one step, or hands over for `Wait`. Whatever comes of it, the next round sees.
+/// Takes one step. Whatever comes of it, the next round sees.
 async fn take(node: Arc<Node>, hosted: Arc<HostedShard>, step: Step, seen: Option<RaftLogId>) -> ShardId {
-    if step == Step::Wait {
+    if step == Step::HandOver {
         if let Some(successor) = hand_over::successor(&hosted, |id| hand_over::is_near(&hosted, id)) {
             hand_over::to(&node, &hosted, successor).await;
         }
@@ -124,7 +123,7 @@ async fn take(node: Arc<Node>, hosted: Arc<HostedShard>, step: Step, seen: Optio
         Step::AddLearner(id) => ChangeMembers::AddNodes(BTreeMap::from([(*id, EmptyNode {})])),
         Step::RemoveLearner(id) => ChangeMembers::RemoveNodes([*id].into()),
         Step::ChangeVoters(goal) => ChangeMembers::ReplaceAllVoters(goal.clone()),
-        Step::Settled | Step::Wait => return hosted.shard,
+        Step::Settled | Step::Wait | Step::HandOver => return hosted.shard,
     };
     // Another leader may have gone on meanwhile.
     let unchanged = Precondition::LastMembershipLogId { last_membership_log_id: seen };

@@ -75,6 +75,7 @@ pub(crate) async fn follow(node: Arc<Node>, reader: ShardReader, own: ReplicaId)
                 node.environment.observer.iter().for_each(|observer| observer.placed(&view.placement));
                 node.meta.publish(view);
                 keep_lines(&node);
+                super::regions::follow(&node);
                 behind = true;
             }
             Ok(None) => {}

@@ -158,6 +158,7 @@ impl Loader {
             view.settings.set_bytes(app, AppPart::Paused, Some(Bytes::new()));
         }
         view.rescues = row.rescues;
+        view.lost = row.lost;
         self.has_cluster = true;
     }
 

@@ -256,7 +256,9 @@ pub(crate) async fn settled(node: &Node, view: &MetaView) -> BTreeMap<ShardId, B
 /// The responses of this broker and of the others that answer.
 pub(crate) async fn ask_settled(node: &Node, view: &MetaView) -> Vec<(BrokerId, SettledResponse)> {
     let placement_version = view.version();
-    let others = node.links.peers().into_iter().map(|peer| async move {
+    // An absent standby must not delay each round by the timeout.
+    let asked = node.links.peers().into_iter().filter(|peer| !view.is_standby(*peer) || node.links.reaches(*peer));
+    let others = asked.map(|peer| async move {
         let mut client = PeerClient::new(node.links.channel(peer)?);
         let asked = client.settled(SettledRequest { placement_version });
         let answer = tokio::time::timeout(ASK_TIMEOUT, asked).await.ok()?.ok()?;

@@ -121,6 +121,7 @@ async fn start(
         idle,
         push_attempts: Default::default(),
         owed,
+        caught_up_ms: Default::default(),
         end,
     });
     if silent || owed.is_some() {

@@ -167,6 +167,12 @@ pub(crate) async fn change_broker(node: &Node, name: &str, state: BrokerState) -
 /// Refuses a state that leaves too few brokers.
 fn check_room(node: &Node, view: &MetaView, broker: BrokerId, state: BrokerState) -> Result<(), Refusal> {
     let name = view.broker_name(broker);
+    let serves_standby = |id: BrokerId| view.is_standby(id) && view.state(id) == BrokerState::Unspecified;
+    let standbys: Vec<_> = view.brokers.iter().map(|it| BrokerId(it.broker)).filter(|id| serves_standby(*id)).collect();
+    if state != BrokerState::Unspecified && standbys == [broker] && node.links.reaches(broker) {
+        let text = format!("{name} is the last broker of the standby region; add another, or end the standby first");
+        return Err(Reason::TooFewBrokers.with(text));
+    }
     let stays = |other: &&stentor_proto::internal::BrokerInfo| {
         let id = BrokerId(other.broker);
         let answers = id == node.broker || node.links.reaches(id);

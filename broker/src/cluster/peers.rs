@@ -27,13 +27,15 @@ pub(crate) fn meet(node: &Arc<Node>, broker: BrokerId, addr: &Address) -> Result
         append: Link::new(broker, &links.replaced),
         forwarder: Forwarder::new(broker, node.links.feed_hints.clone(), node.reports.clone(), &node.metrics.shed),
         bulk: node.host.channel(addr.clone(), &node.tls.peers)?,
+        remote: Arc::default(),
         end: node.stop.child_token(),
     });
     part(&node.links, broker);
     links.change(|peers| drop(peers.insert(broker, peer.clone())));
     let dialler = || node.host.dialler(addr.clone(), &node.tls.peers);
     for (lane, link) in [(Lane::Control, &peer.control), (Lane::Append, &peer.append)] {
-        let way = link::Way { link: link.clone(), own: node.broker, lane, dialler: dialler(), host: node.host.clone() };
+        let (host, remote) = (node.host.clone(), peer.remote.clone());
+        let way = link::Way { link: link.clone(), own: node.broker, lane, dialler: dialler(), host, remote };
         let known = Arc::downgrade(node);
         let back = move |peer, lane| is_back(&known, peer, lane);
         let running = link::run(way, node.clocks.clone(), node.metrics.clone(), back);

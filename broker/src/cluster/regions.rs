@@ -22,6 +22,7 @@ use super::{
     parking,
 };
 use crate::{
+    network::traffic::Traffic,
     node::{Node, meta_view::MetaView},
     replica::shard::HostedShard,
 };
@@ -40,14 +41,38 @@ pub(super) async fn note_locations(node: &Node, view: &MetaView) -> bool {
     for card in node.gossip.nodes().into_iter().filter(|it| it.is_up && it.card.role == "broker").map(|it| it.card) {
         let Ok(broker) = view.find(&card.name) else { continue };
         let zone = (view.zone(broker) != card.zone).then(|| command::put_zone(broker.0, &card.zone));
-        let region = (view.region(broker) != card.region && view.level >= regions::SINCE)
-            .then(|| command::put_region(broker.0, &card.region));
+        let is_new = view.region(broker) != card.region && !is_pinned(view, broker, &card.region);
+        let region = (is_new && view.level >= regions::SINCE).then(|| command::put_region(broker.0, &card.region));
         for command in zone.into_iter().chain(region) {
             // The next look repeats what was refused.
             has_changed |= moves::propose(node, &command).await.is_ok();
         }
     }
     has_changed
+}
+
+/// Whether a broker keeps its recorded region. A mistyped name must not move votes into the standby's data center.
+fn is_pinned(view: &MetaView, broker: BrokerId, configured: &str) -> bool {
+    let standby = &view.regions.standby;
+    !standby.is_empty() && !view.region(broker).is_empty() && (view.is_standby(broker) || standby == configured)
+}
+
+/// Notes which peers are in other regions, and warns if this broker's configured region is ignored.
+pub(super) fn follow(node: &Node) {
+    let Some(view) = node.meta.view() else { return };
+    let (own, configured) = (view.region(node.broker), node.config.region.as_deref().unwrap_or_default());
+    // The cluster records regions only once all brokers can decompress.
+    for (broker, peer) in node.links.peers().into_iter().filter_map(|id| Some((id, node.links.peer(id)?))) {
+        peer.remote.store(Traffic::between(&node.metrics, own, view.region(broker)));
+    }
+    if own != configured && is_pinned(&view, node.broker, configured) {
+        tracing::warn!(
+            event = "region_ignored",
+            configured,
+            recorded = own,
+            "a broker cannot enter or leave the standby region"
+        );
+    }
 }
 
 /// The regions of which no broker answers. Their replicas are rebuilt elsewhere only if the operator drains or removes them.

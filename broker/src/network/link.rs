@@ -17,6 +17,7 @@ use stentor_engine::{
     session::client::{Backoff, Draws},
 };
 use stentor_proto::{
+    Message as _,
     ids::{BrokerId, Incarnation, ReplicaId, ShardId},
     internal::{self, PeerBatch, PeerFrame, peer_frame::Message},
     line,
@@ -28,7 +29,10 @@ use tokio::{
     time::Instant,
 };
 
-use super::replaced::{FENCED, REPLACED, Replaced};
+use super::{
+    replaced::{FENCED, REPLACED, Replaced},
+    traffic::Remote,
+};
 use crate::base::{
     clocks::Clocks,
     metrics::Metrics,
@@ -114,6 +118,15 @@ impl Link {
             return Err(LinkError::Broken(self.peer));
         }
         receiver.await.unwrap_or(Err(LinkError::Broken(self.peer)))
+    }
+
+    /// Sends a message that has no response, if there is a line with room for it.
+    pub(crate) fn notify(&self, route: Route, message: Message) {
+        let (frame, queue) = (self.frame(route, 0, message), self.state.lock().queue.clone());
+        let bytes = frame.encoded_len();
+        if let Some(queue) = queue {
+            let _ = queue.try_push(frame, bytes);
+        }
     }
 
     /// A request of a session. Its answer goes to `answers` under the id returned; `None`: there is no room for it, and
@@ -277,7 +290,7 @@ pub(crate) fn batches(
             let beat = internal::Beat { wall_ms: host.machine_ms() };
             frames.push(PeerFrame { from, message: Some(Message::Beat(beat)), ..Default::default() });
         }
-        PeerBatch { frames }
+        PeerBatch { frames, ..Default::default() }
     })
 }
 
@@ -288,6 +301,7 @@ pub(crate) struct Way {
     pub(crate) lane: Lane,
     pub(crate) dialler: Dialler,
     pub(crate) host: Host,
+    pub(crate) remote: Remote,
 }
 
 /// Keeps a link connected until the task is dropped. `on_connect` runs after every successful attempt.
@@ -308,8 +322,16 @@ pub(crate) async fn run(
                 let queue = FrameQueue::new(limits::PEER_QUEUE_BYTES);
                 link.connected(queue.clone());
                 on_connect(link.peer, lane);
-                let outgoing = batches(queue, lane, way.own, way.host.clone());
-                let hear = |batch: PeerBatch| batch.frames.into_iter().for_each(|frame| link.received(frame, &clocks));
+                let outgoing = batches(queue, lane, way.own, way.host.clone()).map(|batch| match &*way.remote.load() {
+                    Some(traffic) => traffic.outgoing(batch),
+                    None => batch,
+                });
+                let hear = |batch: PeerBatch| {
+                    if let Some(traffic) = &*way.remote.load() {
+                        traffic.raft.inc_by(batch.encoded_len() as u64);
+                    }
+                    batch.frames.into_iter().for_each(|frame| link.received(frame, &clocks));
+                };
                 let ended = line.talk(limits::PEER_MESSAGE_BYTES, outgoing, hear).await;
                 tracing::debug!(peer = %link.peer, ?lane, ?ended, "a line ended");
             }

@@ -7,6 +7,7 @@ pub(crate) mod link;
 pub(crate) mod pace;
 pub(crate) mod replaced;
 pub(crate) mod snapshot;
+pub(crate) mod traffic;
 
 use std::{
     collections::BTreeMap,
@@ -40,6 +41,7 @@ pub(crate) struct Peer {
     pub(crate) forwarder: Arc<Forwarder>,
     /// For calls and snapshots: a connection apart, so that a snapshot cannot delay a heartbeat.
     pub(crate) bulk: Channel,
+    pub(crate) remote: traffic::Remote,
     /// Ends its lines.
     pub(crate) end: CancellationToken,
 }

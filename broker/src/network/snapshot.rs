@@ -35,7 +35,7 @@ use tokio::{sync::oneshot, time::Instant};
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Status, Streaming};
 
-use super::{Links, link::Route, replaced::REPLACED};
+use super::{Links, link::Route, replaced::REPLACED, traffic};
 use crate::base::{metrics::Metrics, raft::Raft};
 
 type Error = StreamingError<TypeConfig>;
@@ -143,15 +143,21 @@ fn chunks(
     links: Arc<Links>,
     sent_rows: Arc<AtomicU64>,
 ) -> impl Stream<Item = SnapshotChunk> + Send + 'static {
-    let start = (rows, failed, links, sent_rows, ShardId(head.shard));
-    let rest = stream::unfold(start, async |(mut rows, failed, links, sent_rows, shard)| {
+    let start = (rows, failed, links, sent_rows, (ShardId(head.shard), ReplicaId::from_u64(head.to).broker));
+    let rest = stream::unfold(start, async |(mut rows, failed, links, sent_rows, (shard, to))| {
         match rows.as_mut()?.recv().await? {
             Ok(RowChunk { rows: bytes, crc, last, row_count }) => {
+                let remote = links.peer(to).and_then(|peer| peer.remote.load_full());
+                let shrunk = remote.as_ref().and_then(|traffic| traffic.compress(&bytes));
+                let (compressed, bytes) = (shrunk.is_some(), shrunk.unwrap_or(bytes));
+                if let Some(traffic) = remote {
+                    traffic.snapshots.inc_by(bytes.len() as u64);
+                }
                 links.snapshots.take(bytes.len()).await;
                 sent_rows.fetch_max(row_count, Relaxed);
                 links.snapshot_progress.lock().insert(shard, Instant::now());
-                let chunk = SnapshotChunk { head: None, rows: bytes, crc, last, row_count };
-                Some((chunk, (rows, failed, links, sent_rows, shard)))
+                let chunk = SnapshotChunk { head: None, rows: bytes, crc, last, row_count, compressed };
+                Some((chunk, (rows, failed, links, sent_rows, (shard, to))))
             }
             Err(error) => {
                 // The stream just ends: the receiver misses the last chunk and installs nothing.
@@ -260,7 +266,10 @@ impl Receiver<'_> {
         }
         self.metrics.snapshots_resumed.inc_by(u64::from(skipped_rows > 0));
         while let Some(Ok(Some(chunk))) = self.stop.run_until_cancelled(inbound.message()).await {
-            let SnapshotChunk { rows, crc, last, row_count, .. } = chunk;
+            let SnapshotChunk { rows, crc, last, row_count, compressed, .. } = chunk;
+            let Some(rows) = (if compressed { traffic::decompress(&rows) } else { Some(rows) }) else {
+                return Ok(Err(PeerError { reason: "CHUNK".into(), message: "cannot decompress a chunk".into() }));
+            };
             if let Err(error) = staging.push(RowChunk { rows, crc, last, row_count }).await {
                 return Ok(Err(self.refused("CHUNK", &error)));
             }

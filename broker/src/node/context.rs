@@ -134,7 +134,8 @@ impl Node {
         let limits = (RateLimiter::default(), stentor_engine::limits::DEFAULT_MAX_BODY_BYTES);
         let mut services = Services::new(environment.host.clone(), outbound, media_servers, limits, counters);
         services.push_checks = environment.push_checks.map(Into::into).unwrap_or_default();
-        let report = NodeReport { name: config.name.clone(), broker: config.broker.0, ..NodeReport::default() };
+        let region = config.region.clone().unwrap_or_default();
+        let report = NodeReport { name: config.name.clone(), broker: config.broker.0, region, ..NodeReport::default() };
         Arc::new(Self {
             uplinks: Uplinks::new(environment.host.clone(), report, metrics.faults.clone()),
             reports: Arc::default(),

@@ -9,15 +9,15 @@ use stentor_engine::{
     membership::Goal,
     meta::{access::journal, find_suspension, numbers},
     placement::SlotMap,
-    rescue::Fences,
+    rescue::{Fences, unknown_fence},
     rules::LEVEL_6,
 };
 use stentor_proto::{
     Bytes,
     ids::{ApplyLevel, BrokerId, Incarnation, META_SHARD, ReplicaId, ShardId},
     internal::{
-        AccessJournalRow, AutoSplitState, BrokerInfo, BrokerRow, BrokerState, LeaderHint, Lineage, PlacementRow,
-        PlacementView, Revoked,
+        AccessJournalRow, AutoSplitState, BrokerInfo, BrokerRow, BrokerState, LeaderHint, Lineage, LostChanges,
+        PlacementRow, PlacementView, Revoked,
     },
     reason::Reason,
     v1::{Refusal, Regions, Safeguards, Suspension},
@@ -94,6 +94,8 @@ pub(crate) struct MetaView {
     pub(crate) position: u64,
     /// The number of completed rescues.
     pub(crate) rescues: u32,
+    /// What the latest one may have lost.
+    pub(crate) lost: Option<LostChanges>,
     /// The age in ms at which events are removed, by app.
     pub(crate) retentions: SharedMap<Bytes, u64>,
     /// The latest changes of revocations and suspensions.
@@ -202,6 +204,12 @@ impl MetaView {
     /// there all the same.
     pub(crate) fn is_replaced(&self, replica: ReplicaId) -> bool {
         self.incarnation(replica.broker) > replica.incarnation
+    }
+
+    /// Whether a directory has joined in entries that a rescue has lost.
+    pub(crate) fn has_lost_join(&self, id: ReplicaId) -> bool {
+        let is_early = |upto| (Incarnation(1)..=upto).contains(&id.incarnation);
+        !self.known.contains_key(&id.broker) && unknown_fence(self.rescues, self.level).is_some_and(is_early)
     }
 
     /// The fences of all completed rescues.

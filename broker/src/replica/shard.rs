@@ -2,7 +2,10 @@
 
 use std::{
     ops::Range,
-    sync::{Arc, atomic::Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
 };
 
 use openraft::{Instant as _, async_runtime::WatchReceiver};
@@ -35,6 +38,8 @@ pub(crate) struct HostedShard {
     pub(crate) push_attempts: parking_lot::Mutex<stentor_engine::push::attempts::Attempts>,
     /// Its log was given up once when it was so far.
     pub(crate) owed: Option<RaftLogId>,
+    /// In a standby replica: its leader has reported that it has every change before this time.
+    pub(crate) caught_up_ms: AtomicU64,
     /// Ends what runs beside the replica.
     pub(crate) end: CancellationToken,
 }

@@ -39,6 +39,7 @@ use crate::{
         raft::READ_LEASE,
         read_slots::ReadSlots,
     },
+    network::traffic::{self, Remote, Traffic},
     node::{
         Node,
         local::{Fit, Unfit, call, checked},
@@ -175,15 +176,22 @@ async fn relay(node: Arc<Node>, line: Line) {
 async fn serve(node: Arc<Node>, line: Line) {
     let stream = Attached::new("a caller".into());
     let (writer, mut inbound) = line.split::<GatewayBatch>(limits::PEER_MESSAGE_BYTES);
-    let outgoing = Batches::of(stream.queue.clone()).map(|frames| BrokerBatch { frames });
+    let remote = Remote::default();
+    let outgoing = Batches::of(stream.queue.clone()).map(|frames| traffic::count_call(&remote, BrokerBatch { frames }));
     let mut writing = pin!(writer.carry(outgoing));
     node.metrics.gateways.inc();
     // Each queued read has a permit of its shard, which bounds the channel.
     let (reads, queued) = mpsc::unbounded_channel();
     let mut reading = JoinSet::new();
     reading.spawn(serve_reads(node.clone(), stream.clone(), queued));
-    let mut session =
-        GatewayStream { node: node.clone(), stream: stream.clone(), reads, greeted: false, outdated: None };
+    let mut session = GatewayStream {
+        node: node.clone(),
+        stream: stream.clone(),
+        reads,
+        greeted: false,
+        outdated: None,
+        remote: remote.clone(),
+    };
     let mut work: FuturesUnordered<Work> = FuturesUnordered::new();
     loop {
         tokio::select! {
@@ -195,7 +203,7 @@ async fn serve(node: Arc<Node>, line: Line) {
             batch = next_batch(&mut inbound, &stream.queue), if work.len() < limits::GATEWAY_CALLS_IN_FLIGHT => {
                 let batch = batch.inspect_err(|error| tracing::info!(%error, caller = stream.name, "a line broke"));
                 let Ok(Some(batch)) = batch else { break };
-                let frames = batch.frames.into_iter().filter_map(|frame| frame.frame);
+                let frames = traffic::count_call(&remote, batch).frames.into_iter().filter_map(|frame| frame.frame);
                 if frames.map(|frame| session.frame(frame, &mut work)).any(|fine| !fine) {
                     break;
                 }
@@ -243,6 +251,7 @@ struct GatewayStream {
     greeted: bool,
     /// Set if the caller cannot follow splits.
     outdated: Option<Arc<str>>,
+    remote: Remote,
 }
 
 impl GatewayStream {
@@ -289,6 +298,8 @@ impl GatewayStream {
         }
         if fits {
             self.greeted = true;
+            let own = self.node.config.region.as_deref().unwrap_or_default();
+            self.remote.store(Traffic::between(&self.node.metrics, own, &hello.region));
             self.node.reports.forget(&hello.gateway);
             self.outdated = (!hello.follows_splits).then(|| self.node.moves.add_old_gateway(&hello.gateway));
             tracing::debug!(caller = hello.gateway, "attached");

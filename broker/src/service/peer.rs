@@ -37,12 +37,13 @@ use tonic::{Request, Response, Status, Streaming};
 
 use crate::{
     base::queue::{FrameQueue, next_batch},
-    cluster::{enrol, join, moves, parking, remove_replicas, replication, rescue, split, upgrade, usage},
+    cluster::{enrol, join, moves, parking, remove_replicas, replication, rescue, split, standby_lag, upgrade, usage},
     network::{
         codec,
         link::{Lane, batches},
         replaced::{FENCED, REPLACED},
         snapshot::{Announced, Receiver},
+        traffic,
     },
     node::{Node, meta_view::Meta},
     replica::{follower, shard::HostedShard},
@@ -221,12 +222,18 @@ async fn serve(node: Arc<Node>, lane: Lane, line: Line) {
             () = &mut stopped => break,
             _ = &mut writing => break,
             batch = next_batch(&mut inbound, &queue), if room => match batch {
-                Ok(Some(batch)) => for mut work in batch.frames.into_iter().filter_map(|frame| begin(&node, frame)) {
-                    match (&mut work).now_or_never() {
-                        Some(ready) => _ = queue.push(ready, limits::PEER_SMALL_FRAME_BYTES),
-                        None => in_flight.push(work),
+                Ok(Some(batch)) => {
+                    let Some(frames) = traffic::frames(batch) else {
+                        tracing::info!(?lane, "cannot decompress a peer's message");
+                        break;
+                    };
+                    for mut work in frames.into_iter().filter_map(|frame| begin(&node, frame)) {
+                        match (&mut work).now_or_never() {
+                            Some(ready) => _ = queue.push(ready, limits::PEER_SMALL_FRAME_BYTES),
+                            None => in_flight.push(work),
+                        }
                     }
-                },
+                }
                 Ok(None) => break,
                 Err(error) => {
                     tracing::info!(%error, ?lane, "a peer's line ended");
@@ -250,6 +257,10 @@ fn begin(node: &Arc<Node>, frame: PeerFrame) -> Option<impl Future<Output = Peer
             return None;
         }
         _ if node.links.is_fenced(sender) => Err(error(FENCED, GIVEN_UP)),
+        Message::CaughtUp(caught_up) => {
+            standby_lag::note_caught_up(node, ReplicaId::from_u64(to), &caught_up);
+            return None;
+        }
         Message::Parked(told) if told.parks.len() > PARKS_AT_ONCE => Err(error("MALFORMED", "too many shards at once")),
         Message::Parked(told) => Ok(Box::pin(parking::told(node, sender.broker, told))),
         message => match node.replicas.get(ShardId(shard)) {

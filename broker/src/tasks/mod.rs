@@ -11,6 +11,7 @@ mod files;
 mod invitations;
 mod key_changes;
 mod ledgers;
+pub(crate) mod list_repair;
 mod outbox;
 mod purge;
 mod reminders;

@@ -250,7 +250,7 @@ fn frame(number: u64, shard: u32, from: u64, message: Message) -> PeerFrame {
 async fn answers(cluster: &Cluster, append: bool, frames: Vec<PeerFrame>) -> Vec<Message> {
     let count = frames.len();
     let outgoing = futures_util::StreamExt::chain(
-        futures_util::stream::iter([PeerBatch { frames }]),
+        futures_util::stream::iter([PeerBatch { frames, ..Default::default() }]),
         futures_util::stream::pending(),
     );
     let protocol = if append { line::APPEND } else { line::CONTROL };

@@ -348,8 +348,12 @@ pub struct Gateway {
 impl Gateway {
     pub async fn attach(dialler: Dialler) -> std::io::Result<Self> {
         let (out, frames) = mpsc::channel(16);
-        let hello =
-            AttachHello { gateway: "gateway-1".into(), cluster_id: "test-cluster".into(), follows_splits: true };
+        let hello = AttachHello {
+            gateway: "gateway-1".into(),
+            cluster_id: "test-cluster".into(),
+            follows_splits: true,
+            region: String::new(),
+        };
         let hello = GatewayBatch { frames: vec![GatewayFrame { frame: Some(Frame::Hello(hello)) }] };
         out.send(hello).await.unwrap();
         let outgoing = tokio_stream::wrappers::ReceiverStream::new(frames);

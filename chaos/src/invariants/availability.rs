@@ -69,6 +69,12 @@ impl Samples {
         self.acknowledged.iter().map(|(&(gateway, _), times)| self.stalls(gateway, times).0).max().unwrap_or_default()
     }
 
+    /// The same at these gateways.
+    pub fn longest_stall_at(&self, gateways: &[usize]) -> Duration {
+        let at = self.acknowledged.iter().filter(|((gateway, _), _)| gateways.contains(gateway));
+        at.map(|(&(gateway, _), times)| self.stalls(gateway, times).0).max().unwrap_or_default()
+    }
+
     /// The violations, each beginning with its invariant.
     pub fn check(&self, expected: Expected) -> Vec<String> {
         let mut found = Vec::new();

@@ -11,6 +11,8 @@ mod lasting;
 #[cfg(test)]
 mod lost_shard_tests;
 mod nemesis;
+#[cfg(test)]
+mod promotion_tests;
 mod revocations;
 mod rtc;
 mod run;

@@ -39,7 +39,7 @@ const TOLD: usize = 400;
 /// What is run.
 #[derive(Debug, Clone)]
 pub struct Plan {
-    /// Brokers, 1 to 5.
+    /// Brokers; 1 to 5 for a drawn schedule.
     pub brokers: usize,
     /// So many of them do not found the cluster: they join it.
     pub joining: usize,
@@ -47,6 +47,8 @@ pub struct Plan {
     pub joins_late: bool,
     /// A broker that is away for so long is replaced; zero: none ever is.
     pub replace_after: Duration,
+    /// The region of each broker; empty: none. Regions are 60 ms apart, and the nodes gossip.
+    pub regions: &'static [&'static str],
     /// Gateways.
     pub gateways: usize,
     /// Shards beside the meta shard.
@@ -96,6 +98,7 @@ impl Default for Plan {
             joining: 0,
             joins_late: false,
             replace_after: Duration::ZERO,
+            regions: &[],
             gateways: 2,
             shards: 3,
             // Between two operations, so that most of a run is parking and waking.

@@ -102,6 +102,11 @@ pub fn regions(cluster: &StatusResponse) -> Vec<Region> {
     all.into_iter().map(complete).collect()
 }
 
+/// Whether a promotion makes up for the loss of a region. It is refused while any other region with votes answers.
+pub fn can_promote(regions: &[Region]) -> bool {
+    matches!(regions, [one, other] if one.standby || other.standby)
+}
+
 /// The standby region; empty: there is none.
 pub fn standby(cluster: &StatusResponse) -> &str {
     cluster.regions.as_ref().map_or("", |regions| &regions.standby)
@@ -152,7 +157,7 @@ async fn switch(api: &Api, region: &str, output: Output) -> Result<(), Failure> 
             let text = format!("the region {} does not answer; see `admin region promote`", other.name);
             return Err(Failure::Refused(Reason::TooFewBrokers.with(text)));
         }
-        // The reverse of an unfinished switch is always possible.
+        // The reverse of an unfinished switch does not depend on the lag.
         if named.voters == 0 && standby_lag_ms(&cluster).is_none_or(|lag_ms| lag_ms > MAX_SWITCH_LAG_MS) {
             return Err(Failure::Refused(Reason::Unavailable.with(format!("the region {region} has not caught up"))));
         }
@@ -192,7 +197,7 @@ fn print(cluster: &StatusResponse, output: Output) -> Result<(), Failure> {
     if all.is_empty() {
         return output.text("no broker has a `region`");
     }
-    let has_standby = all.iter().any(|region| region.standby);
+    let (has_standby, can_promote) = (all.iter().any(|region| region.standby), can_promote(&all));
     let row = |region: &Region| {
         let role = match preferred.iter().position(|name| *name == region.name) {
             _ if region.standby => "standby".to_owned(),
@@ -201,7 +206,7 @@ fn print(cluster: &StatusResponse, output: Output) -> Result<(), Failure> {
         };
         let loss = match region.needed_by.is_empty() {
             true => "is survived".to_owned(),
-            false if has_standby && !region.standby => "needs `admin region promote`".to_owned(),
+            false if can_promote && !region.standby => "needs `admin region promote`".to_owned(),
             false => format!("stops shards: {}", region.stopped_shards()),
         };
         let brokers = format!("{} of {}", region.brokers_up, region.brokers);
@@ -211,6 +216,7 @@ fn print(cluster: &StatusResponse, output: Output) -> Result<(), Failure> {
     match lag_ms {
         Some(lag_ms) => output.text(&format!("the standby is at most {lag_ms} ms behind")),
         None if has_standby => output.text("the standby's lag is unknown"),
-        None => Ok(()),
+        None if standby(cluster).is_empty() => Ok(()),
+        None => output.text(&format!("the standby region {} has no brokers", standby(cluster))),
     }
 }

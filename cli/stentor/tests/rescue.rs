@@ -1,6 +1,7 @@
 //! Destroys brokers under load, and rescues the cluster with the runbook's commands. Devices continue, no seq is assigned
 //! twice, only announced changes are lost, and the old directories are fenced.
 
+mod promoted;
 mod regions;
 
 use std::{

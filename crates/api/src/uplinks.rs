@@ -178,7 +178,7 @@ impl Uplink {
         let began = Instant::now();
         let (line, relay) = self.dial().await?;
         let dial_time = began.elapsed().max(HEAD_START);
-        let greeting = self.all.own(|own| line::greeting(&own.name, cluster_id));
+        let greeting = self.all.own(|own| line::greeting(own, cluster_id));
         // `None` ends the line with the caller's stream.
         let outgoing = outgoing.map(Some).chain(stream::iter([None]));
         let outgoing = stream::select(outgoing, self.pings().map(Some)).scan((), |(), batch| ready(batch));

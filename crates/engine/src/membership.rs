@@ -31,6 +31,8 @@ pub enum Step {
     RemoveLearner(ReplicaId),
     /// Goes over to these voters, by way of both sets.
     ChangeVoters(BTreeSet<ReplicaId>),
+    /// The leader has lost its vote, and hands over to a voter.
+    HandOver,
 }
 
 /// Where a shard is to be.
@@ -91,18 +93,23 @@ pub fn next_step(members: &Members, goal: Goal<'_>, caught_up: impl Fn(ReplicaId
     }
 }
 
-/// As [`next_step`], but the last current copy in the standby region stays until one of its successors has caught up.
-pub fn next_step_keeping_copy(
-    members: &Members,
+/// As [`next_step`], with a standby region. Its leaving copies stay until one of their successors has caught up, and a
+/// leader that has become a standby replica hands over. `is_live_standby` asks only whether its broker answers, since a
+/// current copy looks behind after a wake-up, an election or a change of members.
+pub fn next_step_with_standby(
+    (members, leader): (&Members, ReplicaId),
     goal: Goal<'_>,
     caught_up: impl Fn(ReplicaId) -> bool,
-    is_standby: impl Fn(ReplicaId) -> bool,
+    is_live_standby: impl Fn(ReplicaId) -> bool,
 ) -> Step {
-    let has_copy = |id: &ReplicaId| is_standby(*id) && caught_up(*id);
+    let has_copy = |id: &ReplicaId| is_live_standby(*id) && caught_up(*id);
     let is_needed = !goal.followers.is_empty() && !goal.followers.iter().any(has_copy);
-    let kept = members.learners.iter().find(|id| is_needed && !goal.has(**id) && has_copy(id));
+    let kept = members.learners.iter().filter(|id| is_needed && !goal.has(**id) && is_live_standby(**id));
     let followers: Vec<_> = goal.followers.iter().chain(kept).copied().collect();
-    next_step(members, Goal { followers: &followers, ..goal }, caught_up)
+    match next_step(members, Goal { followers: &followers, ..goal }, caught_up) {
+        Step::Settled | Step::Wait if members.learners.contains(&leader) => Step::HandOver,
+        step => step,
+    }
 }
 
 /// The voter whose place a learner takes: the lost directory of its own broker, else one whose broker is not placed.

@@ -138,7 +138,7 @@ impl Group {
     fn take(&mut self, cut: bool) -> Step {
         let step = self.next();
         match &step {
-            Step::Settled | Step::Wait => {}
+            Step::Settled | Step::Wait | Step::HandOver => {}
             Step::AddLearner(id) => assert!(self.members.learners.insert(*id)),
             Step::RemoveLearner(id) => assert!(self.members.learners.remove(id)),
             Step::ChangeVoters(goal) => self.change(goal, cut),
@@ -197,14 +197,28 @@ proptest! {
 #[test]
 fn the_last_copy_in_the_standby_region_stays_until_its_successor_has_caught_up() {
     let (voters, leaving, successor) = (old(), id(4, 1), id(5, 1));
+    let absent = std::cell::Cell::new(false);
     let step = |learners: &[ReplicaId], followers: &[ReplicaId], current: &[ReplicaId]| {
         let goal = Goal { placed: &voters, followers };
-        next_step_keeping_copy(&members(&voters, learners), goal, |id| current.contains(&id), |id| id.broker.0 > 3)
+        next_step_with_standby(
+            (&members(&voters, learners), voters[0]),
+            goal,
+            |id| current.contains(&id),
+            |id| id.broker.0 > 3 && !absent.get(),
+        )
     };
     let both = [leaving, successor];
     assert_eq!(step(&[leaving], &[successor], &[leaving]), Step::AddLearner(successor));
     assert_eq!(step(&both, &[successor], &[leaving]), Step::Settled);
     assert_eq!(step(&both, &[successor], &both), Step::RemoveLearner(leaving));
+    assert_eq!(step(&both, &[successor], &[]), Step::Settled, "a copy that only looks behind stays");
+    absent.set(true);
     assert_eq!(step(&both, &[successor], &[]), Step::RemoveLearner(leaving), "an absent standby holds nothing up");
+    absent.set(false);
     assert_eq!(step(&[leaving], &[], &[leaving]), Step::RemoveLearner(leaving));
+    let goal = Goal { placed: &voters, followers: &[leaving] };
+    assert_eq!(
+        next_step_with_standby((&members(&voters, &[leaving]), leaving), goal, |_| true, |_| false),
+        Step::HandOver
+    );
 }

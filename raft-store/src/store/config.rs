@@ -29,6 +29,8 @@ pub struct StoreConfig {
     /// Bytes of log that a replica keeps below its checkpoint for slower ones; less where there are many shards
     /// ([`stentor_engine::limits::KEPT_LOG_BYTES`]).
     pub keep_log_bytes: u64,
+    /// The most log that is kept for replicas that are absent or catching up, in bytes over all shards.
+    pub catch_up_log_bytes: Option<u64>,
 }
 
 impl StoreConfig {
@@ -45,9 +47,9 @@ impl StoreConfig {
         self.cache_bytes / 4
     }
 
-    /// The most log that is kept for replicas that are absent or catching up, in bytes over all shards.
+    /// The field of this name, or its default.
     pub(crate) fn catch_up_log_bytes(&self) -> u64 {
-        self.keep_log_bytes.saturating_mul(64)
+        self.catch_up_log_bytes.unwrap_or(self.keep_log_bytes.saturating_mul(64))
     }
 
     /// A memtable of the log instance, in bytes: half of the cache, and on top of it. What 16 busy shards keep of their logs
@@ -69,6 +71,7 @@ impl StoreConfig {
             undurable_log_bytes: 256 << 20,
             tail_bytes: 4 << 20,
             keep_log_bytes: 64 << 20,
+            catch_up_log_bytes: None,
         }
     }
 }

@@ -11,7 +11,10 @@ use std::{
 };
 
 use futures_util::future::{join_all, try_join_all};
-use stentor_engine::rescue::{self, Broker, Plan, Rescued, Survey, Unconfirmed};
+use stentor_engine::{
+    rescue::{self, Broker, Plan, Rescued, Survey, Unconfirmed, lists},
+    rules::LEVEL_6,
+};
 use stentor_proto::{
     ids::{BrokerId, META_SHARD, ReplicaId, ShardId},
     internal::{Fence, RescueOrder, SurveyRequest, SurveyResponse, Takeover, peer_client::PeerClient},
@@ -58,6 +61,7 @@ pub(crate) async fn run(node: &Arc<Node>, request: &RescueRequest) -> Result<Res
     let fenced = Survey { is_resumed: before.is_resumed, ..fenced };
     let (fences, mut plan) = (plan.lost, fenced.plan());
     plan.finish.standby = standby;
+    plan.finish.lost = lists::lost_changes(&plan, fenced.is_resumed, fenced.now_ms).filter(|_| view.level >= LEVEL_6);
     if plan.lost != fences {
         return Err(Reason::Unavailable.with("the cluster has changed during the rescue; run it again"));
     }

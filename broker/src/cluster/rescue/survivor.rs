@@ -3,7 +3,10 @@
 //! A takeover is one append to the running replica, as if from the leader of a later term. Its entries make the replica the
 //! only voter and raise the seq floor. They reach the disk in one batch, so no shard can lead without its floor.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, atomic::Ordering::Relaxed},
+    time::Duration,
+};
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use openraft::{
@@ -66,7 +69,7 @@ pub(crate) async fn survey(node: &Node, request: SurveyRequest) -> Result<Survey
 
 async fn report(hosted: &HostedShard) -> Result<ReplicaSurvey, Refusal> {
     // Before the log's end, so that the log contains this stamp.
-    let stamp_ms = hosted.reader.last_stamp().0;
+    let stamp_ms = hosted.reader.last_stamp().0.max(hosted.caught_up_ms.load(Relaxed));
     let state = hosted.raft.with_raft_state(|state| {
         let membership = wire::membership_to_proto(state.membership_state.effective().membership());
         (state.vote_ref().leader_id.term, state.log_ids.last().map(wire::log_id_to_proto), membership)

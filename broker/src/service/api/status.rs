@@ -48,8 +48,11 @@ impl Api {
         status.nodes.iter_mut().zip(machines).for_each(|(node, machine)| (node.ahead_ms, node.disk) = machine);
         status.time_ms = self.node.host.machine_ms();
         let mut gossiped = self.node.gossip.nodes();
-        // A broker that was removed and stopped is not missing.
-        gossiped.retain(|it| it.is_up || it.card.role != "broker" || view.find(&it.card.name).is_ok());
+        // A broker that was removed and stopped is not missing. Gossip calls a fenced one up for some more seconds.
+        let is_fenced = |name: &str| view.known.values().any(|it| it.name == name && it.fenced >= it.current);
+        gossiped.retain(|it| {
+            it.card.role != "broker" || view.find(&it.card.name).is_ok() || it.is_up && !is_fenced(&it.card.name)
+        });
         gossip_key::add_nodes(&mut status.nodes, gossiped);
         self.add_far_brokers(&view, &mut status);
         self.add_faults(&view, &mut status.nodes);

@@ -59,19 +59,37 @@ impl Row {
 
     async fn spawn(&self, binary: &Path, seed: u64, seconds: u64) -> io::Result<Outcome> {
         let mut folder = tempfile::tempdir()?;
-        let (source, shim) = (folder.path().join("shim.c"), folder.path().join("shim.so"));
-        std::fs::write(&source, include_str!("shim.c"))?;
-        output(Command::new("cc").args(["-O1", "-shared", "-fPIC", "-o"]).args([&shim, &source]).arg("-ldl")).await?;
-        let mut child = Command::new("unshare");
-        child.args(["--map-root-user", "--net", "--pid", "--mount-proc", "--kill-child"]);
-        child.arg("env").arg(format!("LD_PRELOAD={}", shim.display())).arg(std::env::current_exe()?);
+        let mut child = in_namespaces(binary, folder.path()).await?;
         child.args(["row", self.name, &seconds.to_string(), "--seed", &seed.to_string()]);
-        child.env("STENTOR_BIN", binary).env("CHAOS_TUN", switch::DEVICE).env(machine::CONTROLS, folder.path());
-        // A child that is killed cannot remove its cluster's folder.
-        let outcome: Outcome = serde_json::from_slice(&output(child.env("TMPDIR", folder.path())).await?)?;
+        let outcome: Outcome = serde_json::from_slice(&output(&mut child).await?)?;
         folder.disable_cleanup(outcome.kept.is_some());
         Ok(outcome)
     }
+
+    /// Runs a program beside the row's cluster, in place of its workload and fault. Returns whether it has succeeded.
+    ///
+    /// # Errors
+    /// The namespaces cannot be created.
+    pub async fn run_program(&self, binary: &Path, program: &[String]) -> io::Result<bool> {
+        let folder = tempfile::tempdir()?;
+        let mut child = in_namespaces(binary, folder.path()).await?;
+        child.args(["row", self.name, "0", "--"]).args(program);
+        Ok(child.stdin(Stdio::null()).kill_on_drop(true).status().await?.success())
+    }
+}
+
+/// This program in new namespaces, with the preloaded library.
+async fn in_namespaces(binary: &Path, folder: &Path) -> io::Result<Command> {
+    let (source, shim) = (folder.join("shim.c"), folder.join("shim.so"));
+    std::fs::write(&source, include_str!("shim.c"))?;
+    output(Command::new("cc").args(["-O1", "-shared", "-fPIC", "-o"]).args([&shim, &source]).arg("-ldl")).await?;
+    let mut child = Command::new("unshare");
+    child.args(["--map-root-user", "--net", "--pid", "--mount-proc", "--kill-child"]);
+    child.arg("env").arg(format!("LD_PRELOAD={}", shim.display())).arg(std::env::current_exe()?);
+    child.env("STENTOR_BIN", binary).env("CHAOS_TUN", switch::DEVICE).env(machine::CONTROLS, folder);
+    // A child that is killed cannot remove its cluster's folder.
+    child.env("TMPDIR", folder);
+    Ok(child)
 }
 
 async fn output(command: &mut Command) -> io::Result<Vec<u8>> {

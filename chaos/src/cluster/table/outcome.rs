@@ -24,6 +24,8 @@ pub struct Outcome {
     pub doubled: usize,
     /// The longest wait of a send, or the longest time without an acknowledgement.
     pub(super) longest_stall_ms: u64,
+    /// The longest time without an acknowledgement at the gateways that the fault does not hit.
+    pub(super) longest_stall_elsewhere_ms: u64,
     /// From the beginning of the fault until `doctor` named it.
     pub(super) named_ms: Option<u64>,
     /// Empty if the row has passed.

@@ -23,6 +23,8 @@ use crate::{
 
 /// The workload runs this long before the fault, so that shards park and logs fill.
 const WARM_UP: Duration = Duration::from_secs(4);
+/// The longest stall at the gateways of the other regions.
+const REGION_FAILOVER: Duration = Duration::from_secs(5);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 const SETTLE_WITHIN: Duration = Duration::from_secs(30);
 /// The workload then stays below the default rate limit of a user.
@@ -79,6 +81,11 @@ impl Row {
             outcome.fault_ms = Some([from, began.elapsed()].map(|time| time.as_millis() as u64));
             outcome.named_ms = samples.named_after(self.expected).map(|after| after.as_millis() as u64);
             outcome.longest_stall_ms = samples.longest_stall().as_millis() as u64;
+            let elsewhere = samples.longest_stall_at(self.expected.stay_ready);
+            outcome.longest_stall_elsewhere_ms = elsewhere.as_millis() as u64;
+            if !self.regions.is_empty() && elsewhere > REGION_FAILOVER {
+                outcome.violations.push(format!("L2: a gateway of a healthy region has stalled for {elsewhere:.1?}"));
+            }
             outcome.violations.extend(self.check_service(&samples));
             outcome.violations.extend(lab.nodes.iter().filter_map(|node| self.check_process(&lab, *node)));
             outcome.violations.extend(injected.and(lab.heal().await).err().map(|error| format!("L: {error}")));
@@ -98,6 +105,22 @@ impl Row {
         outcome.add_sends(began..ended, &workload.sends());
         outcome.kept = (!outcome.violations.is_empty()).then(|| lab.processes.keep());
         Ok(outcome)
+    }
+
+    /// The part of [`Self::run_program`] inside the namespaces. The program gets the cluster's folder as `STENTOR_DIR`.
+    ///
+    /// # Errors
+    /// The cluster or the program cannot start.
+    pub async fn run_program_here(
+        &self,
+        binary: PathBuf,
+        program: &str,
+        args: &[String],
+    ) -> Result<bool, ClusterError> {
+        let lab = Lab::up(binary, self, Dice::new(0)).await?;
+        let mut command = tokio::process::Command::new(program);
+        command.args(args).env("STENTOR_DIR", lab.processes.dir()).stdin(std::process::Stdio::null());
+        Ok(command.status().await.map_err(ClusterError::io("run the program"))?.success())
     }
 
     /// What holds where L2 does not.

@@ -64,7 +64,9 @@ impl Cluster {
     pub(super) fn broker_config(&self, n: usize) -> BrokerConfig {
         let at = |port: usize| SocketAddr::new(Self::broker_ip(n), PORTS[port]).into();
         let founders = self.0.founders;
-        let known = (0..founders).chain((n >= founders).then_some(n));
+        let rejoins = self.0.brokers.lock()[n].rejoins;
+        let known = if rejoins { founders..self.brokers() } else { 0..founders };
+        let known = known.chain((rejoins || n >= founders).then_some(n));
         let peers = known.map(|n| PeerConfig {
             broker: BrokerId(n as u32 + 1),
             name: format!("broker-{}", n + 1),
@@ -93,12 +95,12 @@ impl Cluster {
             token_audience: None,
             zone: None,
             zone_file: None,
-            region: None,
+            region: self.broker_region(n),
             gossip: Default::default(),
             outbound: Default::default(),
             calls: Default::default(),
             traces: None,
-            bootstrap: (n < founders).then(|| Bootstrap {
+            bootstrap: (n < founders && !rejoins).then(|| Bootstrap {
                 cluster_id: "simulated".into(),
                 isolate_apps: false,
                 people_rates: false,
@@ -125,6 +127,7 @@ impl Cluster {
         let (name, tls) = (format!("gateway-{}", n + 1), keys().files.clone());
         GatewayConfig {
             development: true,
+            region: self.gateway_region(n),
             ..GatewayConfig::new(name, quic.into(), http.into(), brokers.collect(), tls)
         }
     }

@@ -177,6 +177,7 @@ impl Cluster {
             Victim::Leader | Victim::Follower => Vec::new(),
             Victim::MetaLeader => running.filter(|&n| leader(META_SHARD) == Some(n)).collect(),
             Victim::All => running.collect(),
+            Victim::First(count) => running.filter(|&n| n < count).collect(),
             Victim::AllBut(survivor) => running.filter(|&n| n != survivor).collect(),
         }
     }

@@ -3,6 +3,7 @@
 
 mod access;
 mod aims;
+mod regions;
 
 use std::{
     net::{IpAddr, Ipv4Addr},
@@ -52,6 +53,10 @@ struct BrokerPlace {
     is_absent: bool,
     /// It starts as the last release.
     is_old: bool,
+    /// A promotion has given its directory up.
+    is_fenced: bool,
+    /// It has done so before, so that an empty directory joins the promoted region.
+    rejoins: bool,
 }
 
 /// A cluster of simulated hosts. Cheap to clone.
@@ -64,6 +69,7 @@ struct Inner {
     aims: Mutex<aims::Aims>,
     /// Those that found the cluster; the others join.
     founders: usize,
+    regions: &'static [&'static str],
     replace_after_ms: u64,
     shards: u32,
     park_after_ms: u64,
@@ -91,7 +97,7 @@ impl Cluster {
     pub(super) async fn start(seed: u64, plan: &Plan, transcript: Transcript) -> Result<Self, String> {
         let network = Network::new(seed, WALL_MS, transcript.clone());
         tokio::spawn(network.clone().run());
-        if plan.expected.is_some() {
+        if plan.expected.is_some() || !plan.regions.is_empty() {
             network.enable_datagrams();
         }
         let (private_key, public_key) = token::key_of_seed([7; 32]).map_err(|e| e.to_string())?;
@@ -105,12 +111,15 @@ impl Cluster {
             disks: seed.wrapping_mul(37).wrapping_add(n as u64),
             is_absent: plan.joins_late && n + plan.joining >= plan.brokers,
             is_old: plan.upgrades,
+            is_fenced: false,
+            rejoins: false,
         };
         let cluster = Self(Arc::new(Inner {
             network,
             agreement: Arc::new(Agreement::new(transcript)),
             aims: Mutex::default(),
             founders: plan.brokers - plan.joining.min(plan.brokers - 1),
+            regions: plan.regions,
             replace_after_ms: plan.replace_after.as_millis() as u64,
             shards: plan.shards,
             park_after_ms: plan.park_after.as_millis() as u64,
@@ -123,6 +132,7 @@ impl Cluster {
             devices: Mutex::default(),
             problems: Mutex::default(),
         }));
+        cluster.separate_regions();
         for n in 0..plan.brokers {
             if let Some(disk) = cluster.disk(n) {
                 disk.set_faults(plan.disks);
@@ -260,7 +270,8 @@ impl Cluster {
             return;
         };
         let host = self.0.network.boot(Self::broker_ip(n));
-        let observer = Some(self.observer(n, life));
+        // A fenced directory applies entries that the others have replaced.
+        let observer = (!self.0.brokers.lock()[n].is_fenced).then(|| self.observer(n, life));
         let environment = Environment { host, place: Place::Memory(disk), observer, level, ..Environment::default() };
         match Pause::control(
             Some(self.tasks(n)),
@@ -334,7 +345,7 @@ impl Cluster {
     /// Puts an empty disk in the place of a broker's, unless it runs.
     pub(super) fn wipe(&self, n: usize) {
         if let Some(place) = self.0.brokers.lock().get_mut(n).filter(|place| place.life % 2 == 0) {
-            place.disk = MemoryDisk::new(place.disks);
+            (place.disk, place.is_fenced) = (MemoryDisk::new(place.disks), false);
             place.disks = place.disks.wrapping_add(1_000_003);
         }
     }
@@ -350,7 +361,7 @@ impl Cluster {
                 Death::Process => place.disk.kill_process(),
             }
             let life = place.life - 1;
-            let excused = place.failing || place.excused == Some(life);
+            let excused = place.failing || place.is_fenced || place.excused == Some(life);
             place.running.take().map(|broker| (broker, excused))
         };
         self.0.network.kill(Self::broker_ip(n), death);

@@ -64,7 +64,9 @@ fn check_broker(
     replicas: &[ShardStatus],
     slots_with_rows: impl IntoIterator<Item = u16>,
 ) -> Result<(), String> {
-    let is_here = |placed: &&ShardPlacement| placed.replicas.iter().any(|id| id >> 32 == broker as u64 + 1);
+    let is_here = |placed: &&ShardPlacement| {
+        placed.replicas.iter().chain(&placed.standbys).any(|id| id >> 32 == broker as u64 + 1)
+    };
     let placed: BTreeMap<_, _> = placement.iter().filter(is_here).map(|it| (it.shard, slots(it))).collect();
     let data = replicas.iter().filter(|it| it.shard != META_SHARD.0);
     let hosted: BTreeMap<_, _> = data.map(|it| (it.shard, it.first_slot..it.end_slot)).collect();

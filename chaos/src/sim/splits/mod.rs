@@ -44,6 +44,8 @@ pub enum Victim {
     All,
     /// All brokers but one, when the first one reaches the step.
     AllBut(usize),
+    /// So many brokers from the first on, when the first one reaches the step.
+    First(usize),
 }
 
 impl Victim {
@@ -67,7 +69,7 @@ pub struct Aim {
 }
 
 impl Aim {
-    fn draw(random: &mut StdRng) -> Self {
+    pub(super) fn draw(random: &mut StdRng) -> Self {
         Self {
             step: SplitStep::ALL[random.random_range(0..SplitStep::ALL.len())],
             victim: Victim::DRAWN[random.random_range(0..Victim::DRAWN.len())],
@@ -143,7 +145,7 @@ async fn request(cluster: &Cluster, slot: u16) {
 }
 
 /// Requests a split and crashes the victims at the step. Returns those that have crashed.
-async fn strike(cluster: &Cluster, slot: u16, aim: Aim) -> Vec<usize> {
+pub(super) async fn strike(cluster: &Cluster, slot: u16, aim: Aim) -> Vec<usize> {
     let given_up = async {
         request(cluster, slot).await;
         sleep(STEP_WITHIN).await;

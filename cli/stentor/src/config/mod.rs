@@ -67,7 +67,8 @@ struct Keys {
 /// Looks at a configuration as the node would, and does not stop at the first mistake.
 pub(crate) fn look(source: &Source, role: Option<Role>) -> Checked {
     let written = &source.written;
-    let usual = match (written.has("quic_listen"), written.has("brokers") && !written.has("data_dir")) {
+    let names_brokers = written.has("brokers") || written.has("seeds") && !written.has("peer_listen");
+    let usual = match (written.has("quic_listen"), names_brokers && !written.has("data_dir")) {
         (true, _) => Role::Gateway,
         (false, true) => Role::Worker,
         (false, false) => Role::Broker,

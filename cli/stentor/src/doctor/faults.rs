@@ -81,13 +81,13 @@ pub(super) fn regions(cluster: &StatusResponse) -> Option<Finding> {
     let (state, figure) = match (unnamed, region::standby_lag_ms(cluster)) {
         _ if all.is_empty() => return None,
         (Some(node), _) => (State::Warning, format!("{} has no region", node.name)),
+        _ if all.len() > 1 && !exposed.is_empty() && !region::can_promote(&all) => (State::Warning, exposed.join("; ")),
         (_, Some(lag_ms)) => {
             (State::of(false, lag_ms > STANDBY_LAG_MS), format!("the standby {standby} is at most {lag_ms} ms behind"))
         }
         _ if !standby.is_empty() => (State::Warning, format!("the lag of the standby {standby} is unknown")),
         _ if all.len() == 1 => (State::Notice, "all brokers are in one region".to_owned()),
-        _ if exposed.is_empty() => (State::Ok, format!("every shard survives the loss of one of {}", all.len())),
-        _ => (State::Warning, exposed.join("; ")),
+        _ => (State::Ok, format!("every shard survives the loss of one of {}", all.len())),
     };
     Some(Finding::new("regions", state, figure).explained(
         "The loss of a region stops shards, or loses their latest changes.",
@@ -115,6 +115,24 @@ mod tests {
         assert_eq!(check("aba"), Some((State::Warning, "shards that need region a: 1 (0)".into())));
         assert_eq!(check("ab "), Some((State::Warning, "2 has no region".into())));
         assert_eq!((check("abc").unwrap().0, check("   ")), (State::Ok, None));
+    }
+
+    #[test]
+    fn a_standby_does_not_hide_that_two_regions_share_the_votes() {
+        let broker = |(n, region): (usize, char)| NodeStatus {
+            name: n.to_string(),
+            role: "broker".into(),
+            region: region.into(),
+            ..NodeStatus::default()
+        };
+        let check = |names: &str| {
+            let voters = "012".chars().map(String::from).collect();
+            let shards = vec![ShardStatus { voters, standby_lag_ms: Some(0), ..Default::default() }];
+            let roles = Some(stentor_proto::v1::Regions { standby: "s".into(), ..Default::default() });
+            let nodes = names.char_indices().map(broker).collect();
+            regions(&StatusResponse { nodes, shards, regions: roles, ..StatusResponse::default() }).unwrap().state
+        };
+        assert_eq!(["aaas", "abas", "abcs"].map(check), [State::Ok, State::Warning, State::Ok]);
     }
 
     #[test]

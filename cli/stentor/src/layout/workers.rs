@@ -16,6 +16,7 @@ pub(super) fn config(dir: &Path, pki: &Pki, file: &ClusterFile, node: &Node) -> 
         name: node.name.clone(),
         http_listen: address(node.http)?,
         brokers: addresses(file)?,
+        seeds: Vec::new(),
         tls: issue(dir, pki, node)?,
         zone: node.zone.clone(),
         zone_file: None,

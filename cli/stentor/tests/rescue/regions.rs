@@ -3,16 +3,16 @@
 use serde_json::{Value, json};
 
 use super::{Load, SHARDS, abandon, destroy, finding, is_found, old_directories_are_fenced, send, start};
-use crate::support::{eventually, processes::Processes, wait_until};
+use crate::support::{eventually, list, processes::Processes, wait_until};
 
 const REGION_A: &[&str] = &["broker-1", "broker-3", "broker-5"];
 const REGION_B: &[&str] = &["broker-2", "broker-4", "broker-6"];
 
-fn up(regions: &str, brokers: &str) -> Processes {
+pub(super) fn up(regions: &str, brokers: &str) -> Processes {
     Processes::with(&["--regions", regions, "--brokers", brokers, "--shards", &SHARDS.to_string()])
 }
 
-fn region(cluster: &Processes, command: &str) -> Option<Value> {
+pub(super) fn region(cluster: &Processes, command: &str) -> Option<Value> {
     let ended = cluster.run_line(&format!("admin region {command} --json"));
     (ended.code == 0).then(|| ended.rows().remove(0))
 }
@@ -22,7 +22,7 @@ fn column(cluster: &Processes, field: &str) -> Option<Value> {
     Some(region(cluster, "status")?["regions"].as_array()?.iter().map(|region| region[field].clone()).collect())
 }
 
-fn lag_ms(cluster: &Processes) -> Option<u64> {
+pub(super) fn lag_ms(cluster: &Processes) -> Option<u64> {
     region(cluster, "status")?["standby_lag_ms"].as_u64()
 }
 
@@ -76,7 +76,7 @@ async fn a_switch_there_and_back_loses_nothing_and_needs_no_snapshot() {
     // An empty replica of a split shard needs a snapshot, so a demoted voter that lost its data would show.
     cluster.run_line("admin split 1").well();
     await_standby(&cluster, 1);
-    let received = |broker: &&str| cluster.metric(broker, "stentor_broker_snapshots_received_total");
+    let received = |broker: &&str| cluster.metric(broker, "stentor_broker_received_snapshots_total");
     let snapshots = || REGION_A.iter().chain(REGION_B).map(received).sum::<u64>();
     let before = snapshots();
     for (primary, standby) in [("b", 0), ("b", 0), ("a", 1)] {
@@ -140,9 +140,84 @@ async fn a_promotion_loses_only_what_it_announces_and_the_old_primary_returns_as
 #[test]
 fn a_standby_joins_a_single_broker_which_then_hands_everything_over() {
     let cluster = up("a", "1");
-    eventually("the broker's region is known", || region(&cluster, "set --standby b"));
-    cluster.run_line("cluster add --role broker --region b").well();
-    eventually("the standby has caught up", || region(&cluster, "switch b"));
+    add_standby(&cluster);
+    region(&cluster, "switch b").unwrap();
     wait_until("region b leads", || column(&cluster, "leaders") == Some(json!([0, SHARDS + 1])));
     assert_eq!(column(&cluster, "voters"), Some(json!([0, SHARDS + 1])));
+}
+
+/// Adds a broker of region b to a single primary broker.
+fn add_standby(cluster: &Processes) {
+    eventually("the broker's region is known", || region(cluster, "set --standby b"));
+    cluster.run_line("cluster add --role broker --region b").well();
+    wait_until("the standby has caught up", || lag_ms(cluster) == Some(0));
+}
+
+fn edit_config(cluster: &Processes, broker: &str, from: &str, to: &str) {
+    cluster.node("stop", broker);
+    let config = std::fs::read_to_string(cluster.config(broker)).unwrap();
+    assert!(config.contains(from), "{config}");
+    std::fs::write(cluster.config(broker), config.replace(from, to)).unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_standby_refuses_no_send_and_catches_up_from_the_compressed_log() {
+    const FULL: &str = "[store]\nmin_free_bytes = 1000000000000000\n";
+    let cluster = up("a", "1");
+    add_standby(&cluster);
+    edit_config(&cluster, "broker-2", "[store]\n", FULL);
+    let starting = start(&cluster, "broker-2");
+    let load = Load::start(&cluster).await;
+    let has_refused = || cluster.state("broker-2") != "stopped" && lag_ms(&cluster).is_some_and(|ms| ms > 5_000);
+    wait_until("the standby falls behind", has_refused);
+    load.continues();
+    abandon(starting);
+    edit_config(&cluster, "broker-2", FULL, "[store]\n");
+    cluster.node("start", "broker-2");
+    wait_until("the standby has caught up", || lag_ms(&cluster).is_some_and(|ms| ms < 1_000));
+    assert_eq!(load.check(&cluster, &json!({ "shards": [] })).await, 0);
+    assert_eq!(cluster.metric("broker-2", "stentor_broker_received_snapshots_total"), 0);
+    assert!(cluster.metric("broker-1", "stentor_broker_region_saved_bytes_total") > 0);
+    let metrics = cluster.metrics("broker-1");
+    assert!(metrics[r#"stentor_broker_region_bytes_total{region="b",kind="raft"}"#] > 0.0, "{metrics:?}");
+}
+
+#[test]
+fn a_standby_keeps_its_last_broker_and_a_mistyped_region_moves_no_vote() {
+    let cluster = up("a", "1");
+    add_standby(&cluster);
+    assert_eq!(cluster.run_line("admin drain broker-2 --json").error()["reason"], "TOO_FEW_BROKERS");
+    edit_config(&cluster, "broker-2", "region = \"b\"", "region = \"bb\"");
+    cluster.node("start", "broker-2");
+    wait_until("the broker warns", || cluster.log("broker-2").contains("region_ignored"));
+    eventually("the standby takes over", || region(&cluster, "switch b"));
+    assert_eq!(column(&cluster, "region"), Some(json!(["a", "b"])));
+}
+
+#[test]
+fn a_quiet_shard_announces_a_short_loss() {
+    let cluster = up("a", "1");
+    add_standby(&cluster);
+    let now_ms = || std::time::UNIX_EPOCH.elapsed().unwrap().as_millis() as u64;
+    let began_ms = now_ms();
+    wait_until("the shards have been quiet for some reports", || now_ms() > began_ms + 5_000);
+    cluster.node("kill", "broker-1");
+    let plan = eventually("a plan", || region(&cluster, "promote b --dry-run"));
+    assert!(list(&plan["shards"]).iter().all(|it| it["complete_until_ms"].as_u64() > Some(began_ms)), "{plan}");
+}
+
+#[test]
+fn a_broker_that_has_joined_in_the_lost_time_is_fenced() {
+    let cluster = up("a", "1");
+    add_standby(&cluster);
+    cluster.node("kill", "broker-2");
+    cluster.run_line("cluster add --role broker --region a").well();
+    ["broker-1", "broker-3"].iter().for_each(|broker| cluster.node("kill", broker));
+    let starting = start(&cluster, "broker-2");
+    eventually("the promotion", || region(&cluster, "promote b --confirm-lost broker-1"));
+    abandon(starting);
+    assert!(!start(&cluster, "broker-3").wait().unwrap().success() && cluster.log("broker-3").contains("FENCED"));
+    cluster.wipe("broker-3");
+    cluster.node("start", "broker-3");
+    wait_until("it is the standby", || lag_ms(&cluster).is_some());
 }

@@ -35,7 +35,7 @@ impl Operation for FenceBrokers {
     const SINCE: ApplyLevel = rescue::SINCE;
 
     fn since(&self) -> ApplyLevel {
-        if self.standby.is_some() { regions::SINCE } else { Self::SINCE }
+        if self.standby.is_some() || self.lost.is_some() { regions::SINCE } else { Self::SINCE }
     }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Reason> {
@@ -77,6 +77,7 @@ impl Operation for FenceBrokers {
             let has_backups = cluster.lineage.is_some() || cluster.backup_ms > 0;
             cluster.lineage = has_backups.then_some(Lineage { id, series: id, inherited_ms: 0 });
         }
+        cluster.lost = self.lost;
         if let Some(standby) = &self.standby {
             promote(&mut cluster, standby, self.ends_lineage);
         }

@@ -13,6 +13,7 @@ use crate::{
     command,
     effect::Outcome,
     operation::{Operation, Scope, Stop},
+    rescue,
     rows::Rows,
     rules::LEVEL_4,
     state,
@@ -33,6 +34,7 @@ impl Operation for JoinBroker {
         if cluster.cluster_id != self.cluster_id {
             return Err(Reason::WrongCluster.into());
         }
+        let fenced = rescue::unknown_fence(cluster.rescues, txn.ctx.level).map_or(0, |upto| upto.0);
         let key = broker_key(self.broker);
         let given = state::read::<BrokerRow>(txn.rows, &key)?.map(|row| numbers(row).1);
         let may_be_new = self.broker > 0 && self.expect_given == 0 && txn.ctx.level >= LEVEL_4;
@@ -42,12 +44,12 @@ impl Operation for JoinBroker {
         // Those that found a cluster have the first number, and nobody else does.
         let next = match given {
             Some(given) => given.checked_add(1),
-            None => Some(FIRST_INCARNATION.0 + 1),
+            None => Some(FIRST_INCARNATION.0.max(fenced) + 1),
         };
         let next = next.filter(|_| given.unwrap_or(0) == self.expect_given).ok_or(Reason::WrongVersion)?;
         match given {
             Some(_) => state::change::<BrokerRow>(txn.rows, &key)?.given = next,
-            None => txn.rows.put(key, BrokerRow { given: next, ..BrokerRow::default() }.into()),
+            None => txn.rows.put(key, BrokerRow { given: next, fenced, ..BrokerRow::default() }.into()),
         }
         Ok(Outcome::Joined { incarnation: Incarnation(next) })
     }

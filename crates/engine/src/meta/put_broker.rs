@@ -2,16 +2,17 @@
 
 use stentor_proto::{
     ids::{BrokerId, Incarnation, ReplicaId},
-    internal::{BrokerRow, BrokerState, Command, PlacementRow, PutBroker, command::Op},
+    internal::{BrokerRow, BrokerState, ClusterRow, Command, PlacementRow, PutBroker, command::Op},
     reason::Reason,
 };
 
-use super::{broker_key, is_text, numbers, placement_key, replace};
+use super::{broker_key, cluster_key, is_text, numbers, placement_key, replace};
 use crate::{
     apply::Txn,
     command,
     effect::Outcome,
     operation::{Operation, Scope, Stop},
+    rescue,
     rows::Rows,
     state,
 };
@@ -38,6 +39,10 @@ impl Operation for PutBroker {
         }
         let key = broker_key(self.broker);
         let before = state::read::<BrokerRow>(txn.rows, &key)?.cloned();
+        let rescues = state::read::<ClusterRow>(txn.rows, &cluster_key())?.map_or(0, |cluster| cluster.rescues);
+        if before.is_none() && rescue::unknown_fence(rescues, txn.ctx.level).is_some() {
+            return Err(Reason::WrongVersion.into());
+        }
         let (last, given) = before.as_ref().map_or((0, self.incarnation), numbers);
         if self.incarnation < last || self.incarnation > given {
             return Err(Reason::WrongVersion.into());

@@ -2,6 +2,7 @@
 //! directories are fenced, which replica continues each shard, and with which seqs.
 
 pub mod floor;
+pub mod lists;
 mod plan;
 #[cfg(test)]
 mod tests;
@@ -17,6 +18,15 @@ pub use self::plan::{Broker, Plan, Rescued, Survey, Unconfirmed};
 
 /// The apply level of a rescue's entries.
 pub const SINCE: ApplyLevel = ApplyLevel(5);
+
+/// Lost entries of the meta shard may have assigned so many further incarnations.
+const SKIPPED_INCARNATIONS: u32 = 100;
+
+/// Up to which incarnation the directories of a broker that the cluster does not know are fenced. They have joined in entries
+/// that a rescue has lost, and can hold other lost entries.
+pub fn unknown_fence(rescues: u32, level: ApplyLevel) -> Option<Incarnation> {
+    (rescues > 0 && level >= crate::rules::LEVEL_6).then(|| Incarnation(rescues.min(1 << 20) * SKIPPED_INCARNATIONS))
+}
 
 /// The data directories that a rescue has excluded for good: per broker, all up to an incarnation.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

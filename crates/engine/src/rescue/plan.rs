@@ -11,10 +11,8 @@ use stentor_proto::{
     internal::{FenceBrokers, Holder, ReplicaSurvey, ShardPlacement, Split, Takeover},
 };
 
-use super::{Fences, floor};
+use super::{Fences, SKIPPED_INCARNATIONS, floor};
 
-/// Lost entries of the meta shard may have assigned further incarnations.
-const SKIPPED_INCARNATIONS: u32 = 100;
 /// Lost replicas may have reached later terms than the survivors.
 const SKIPPED_TERMS: u64 = 1_000;
 /// The time in which the clock's seq floor advances by one era.
@@ -220,7 +218,9 @@ impl Survey {
             splits: Vec::new(),
         };
         let holder = best.map(|best| id(best)).or_else(spread)?;
-        Some(Rescued { holder, takeover, complete_until_ms: best.map_or(0, |best| best.stamp_ms), is_split_off: false })
+        // The best log has the committed entries of all others.
+        let complete_until_ms = replicas.iter().map(|replica| replica.stamp_ms).max().unwrap_or(0);
+        Some(Rescued { holder, takeover, complete_until_ms, is_split_off: false })
     }
 
     /// The time from which floors are derived. An earlier rescue may have used the clock's present era on a replica that is

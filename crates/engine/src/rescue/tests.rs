@@ -318,7 +318,7 @@ fn a_promotion_gives_the_vote_to_a_standby_and_takes_the_backups_from_the_old_pr
     let fences = [1, 4].map(|broker| Fence { broker, incarnation: 101 }).to_vec();
     let holders = [0, 1].map(|shard| Holder { shard, replica: ids(&[3])[0] }).to_vec();
     let promote =
-        command::fence_brokers(FenceBrokers { fences, holders, ends_lineage: false, standby: Some("a".into()) });
+        command::fence_brokers(FenceBrokers { fences, holders, standby: Some("a".into()), ..FenceBrokers::default() });
     assert_eq!(apply_at(ApplyLevel(5), &mut rows, &promote), Outcome::refused(Reason::Malformed));
     for _ in 0..2 {
         assert_eq!(apply(&mut rows, &promote), Outcome::Done);
@@ -328,6 +328,14 @@ fn a_promotion_gives_the_vote_to_a_standby_and_takes_the_backups_from_the_old_pr
     let Some(Row::Cluster(cluster)) = rows.rows.get(&meta::cluster_key()) else { panic!("no cluster") };
     assert_eq!((cluster.promotions, &*cluster.regions.as_ref().unwrap().standby), (1, "a"));
     assert_eq!(cluster.lineage, Some(Lineage { id: 8, series: 7, inherited_ms: 500 }));
+
+    // Broker 9 may have joined in a lost entry, with incarnation 2.
+    let join =
+        stentor_proto::internal::JoinBroker { broker: 9, cluster_id: cluster.cluster_id.clone(), expect_given: 0 };
+    let [name, peer, api] = ["nine", "peer", "api"].map(Into::into);
+    let put = command::put_broker(stentor_proto::internal::PutBroker { broker: 9, name, peer, api, incarnation: 2 });
+    assert_eq!(apply(&mut rows, &put), Outcome::refused(Reason::WrongVersion));
+    assert_eq!(apply(&mut rows, &command::join_broker(join)), Outcome::Joined { incarnation: Incarnation(101) });
 }
 
 #[test]

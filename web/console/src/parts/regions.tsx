@@ -21,7 +21,8 @@ function Loss({ status, region }: { status: StatusResponse; region: string }): V
     ({ voters }) => 2 * voters.filter((it) => names.has(it)).length >= voters.length,
   );
   if (!stopped.length) return <Badge tone="good" text="its loss is survived" />;
-  if (status.regions?.standby) return <Badge tone="good" text="primary; its loss needs a promotion" />;
+  const hasAllVotes = status.shards.every(({ voters }) => voters.every((it) => names.has(it)));
+  if (status.regions?.standby && hasAllVotes) return <Badge tone="good" text="primary; its loss needs a promotion" />;
   return <Badge tone="warn" text={`its loss stops ${count(stopped.length, "shard")}`} />;
 }
 
