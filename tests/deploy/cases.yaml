@@ -165,6 +165,7 @@ upgrades:
       - "[bootstrap]"
       - 'region = "eu"'
       - 'peer_addr = "demo-stentor-broker-2.eu.chat.internal:7411"'
+      - "[[brokers]]\n    broker = 3\n    name = \"demo-stentor-broker-2\""
       - '"$(STENTOR__NAME).eu.chat.internal:7410"'
       - '- "*.eu.chat.internal"'
       - '"--user","canary-eu"'
@@ -175,12 +176,14 @@ upgrades:
     cluster: []
     has:
       - 'seeds = ["eu-stentor-broker-0.eu.chat.internal:7411","[2001:db8::1]:7411","demo-stentor-broker-0.demo-stentor-broker.chat.'
-      - "broker = 1000000004\n    name = \"eu-stentor-broker-0\""
+      # Gateways and workers ask their own brokers first.
+      - "region = \"us\"\n    seeds = [\"demo-stentor-broker-0.demo-stentor-broker.chat."
+      - 'demo-stentor-broker-2.demo-stentor-broker.chat.svc.cluster.local:7411","eu-stentor-broker-0.eu.chat.internal:7411","[2001:db8::1]:7411"]'
       - 'secretName: "shared-authority"'
       - '{"ipBlock":{"cidr":"10.1.0.0/16"}}]'
       - 'stentor/joined: "true"'
       - This release makes no backups
-    lacks: [bootstrap, "[[peers]]", "broker = 1\n", demo-stentor-authority, --operator-key]
+    lacks: [bootstrap, "[[peers]]", "[[brokers]]", demo-stentor-authority, --operator-key]
   the first region returns through another one:
     values: *joins
     cluster:
@@ -416,6 +419,12 @@ upgrades:
     values: { gateway: { autoscaling: { enabled: true } } }
     cluster: [{ kind: Deployment, metadata: { name: demo-stentor-gateway }, spec: { replicas: 7 } }]
     has: ["  replicas: 7"]
+  autoscaled gateways start again after their region was stopped:
+    values: { gateway: { replicas: 4, autoscaling: { enabled: true } } }
+    cluster:
+      - { kind: Deployment, metadata: { name: demo-stentor-gateway }, spec: { replicas: 0 } }
+      - { kind: HorizontalPodAutoscaler, metadata: { name: demo-stentor-gateway } }
+    has: ["  replicas: 4"]
   zones, erasure, the key of backups and the app of admin commands:
     values:
       zone: { required: true }

@@ -22,7 +22,7 @@ from pathlib import Path
 import everything
 import scenarios
 import xmpp
-from kube import Client, Failed, Release, Step, namespace
+from kube import Client, Failed, Release, Step, namespace, play_steps
 
 CONVERSATION = "load"
 NODES = "app.kubernetes.io/component in (broker,gateway)"
@@ -142,18 +142,11 @@ SCENARIOS = {"load": load, **scenarios.ALL, "xmpp": xmpp.scenario, "everything":
 
 
 def play(scenario: str, args: argparse.Namespace) -> bool:
-    """Runs the steps up to the first that fails, since the others build on it."""
     with namespace(f"stentor-check-{scenario}", args) as release:
-        for name, action in SCENARIOS[scenario](release):
-            start = time.monotonic()
-            try:
-                note = action()
-            except (Failed, subprocess.TimeoutExpired) as failure:
-                print(f"{scenario}: {name}: FAILED after {time.monotonic() - start:.0f} s: {failure}", flush=True)
-                print(release.kubectl("get", "pods,services"), file=sys.stderr)
-                return False
-            print(f"{scenario}: {name}: {time.monotonic() - start:.0f} s{f'; {note}' if note else ''}", flush=True)
-    return True
+        has_passed = play_steps(scenario, SCENARIOS[scenario](release))
+        if not has_passed:
+            print(release.kubectl("get", "pods,services"), file=sys.stderr)
+    return has_passed
 
 
 def main() -> int:

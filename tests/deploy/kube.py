@@ -56,6 +56,19 @@ def eventually(action: Callable[[], object], within_s: int = 90) -> None:
             time.sleep(1)
 
 
+def play_steps(scenario: str, steps: Iterator[Step]) -> bool:
+    """Runs the steps up to the first that fails, since the others build on it. Prints a line for each."""
+    for name, action in steps:
+        start = time.monotonic()
+        try:
+            note = action()
+        except (Failed, subprocess.TimeoutExpired) as failure:
+            print(f"{scenario}: {name}: FAILED after {time.monotonic() - start:.0f} s: {failure}", flush=True)
+            return False
+        print(f"{scenario}: {name}: {time.monotonic() - start:.0f} s{f'; {note}' if note else ''}", flush=True)
+    return True
+
+
 class Client:
     """Calls a cluster with the signing key of an app."""
 

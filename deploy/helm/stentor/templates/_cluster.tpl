@@ -143,6 +143,7 @@ api_addr = "{{ $name }}-{{ . }}.{{ $domain }}:7410"
 quic_listen = "[::]:7443"
 http_listen = "[::]:7490"
 {{- include "stentor.locationKeys" . }}
+{{- include "stentor.seedsKey" . }}
 {{- include "stentor.toml" (dict "prefix" "" "values" (include "stentor.gatewaySettings" . | fromJson)) }}
 {{- include "stentor.outboundKeys" . }}
 {{- include "stentor.callKeys" . }}

@@ -23,16 +23,24 @@
 {{- toJson $seeds -}}
 {{- end }}
 
-{{/* `[[brokers]]` of gateways and workers. An entry replaces the address of the broker with its number. A release that joins
-     does not know the numbers, so its entries have some that no broker gets, and serve only for the first contact. */}}
+{{/* `seeds` of gateways and workers in a release that joins, which does not know its brokers' numbers. It must stand before
+     any table. */}}
+{{- define "stentor.seedsKey" -}}
+{{- with (include "stentor.region" . | fromJson).seeds }}
+seeds = {{ concat (include "stentor.ownSeeds" $ | fromJsonArray) . | toJson }}
+{{- end }}
+{{- end }}
+
+{{/* `[[brokers]]` of gateways and workers in any other release. */}}
 {{- define "stentor.brokerEntries" -}}
-{{- $first := ternary 1 1000000001 (not (include "stentor.joins" .)) -}}
-{{- range $index, $address := concat (include "stentor.ownSeeds" . | fromJsonArray) (include "stentor.region" . | fromJson).seeds }}
+{{- if not (include "stentor.joins" .) }}
+{{- range $index, $address := include "stentor.ownSeeds" . | fromJsonArray }}
 
 [[brokers]]
-broker = {{ add $first $index }}
-name = {{ regexReplaceAll "(-broker-[0-9]+)[.].*" $address "${1}" | toJson }}
+broker = {{ add1 $index }}
+name = "{{ include "stentor.fullname" $ }}-broker-{{ $index }}"
 peer_addr = {{ toJson $address }}
+{{- end }}
 {{- end }}
 {{- end }}
 

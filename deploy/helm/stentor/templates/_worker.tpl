@@ -27,6 +27,7 @@
 {{- define "stentor.workerConfig" -}}
 http_listen = "[::]:7490"
 {{- include "stentor.locationKeys" .root }}
+{{- include "stentor.seedsKey" .root }}
 {{- include "stentor.toml" (dict "prefix" "" "values" .settings) }}
 {{- include "stentor.outboundKeys" .root }}
 

@@ -18,12 +18,14 @@
 {{- end }}
 {{- $pod := dict "root" . "values" $values "component" "gateway" }}
 {{- /* Kubernetes resets `replicas` to 1 when it leaves the manifest. With gitOps it is never there, and an autoscaler keeps even
-       a fixed number. Otherwise it stays once it was there, with the autoscaler's current number. */}}
+       a fixed number. Otherwise it stays once it was there, with the autoscaler's current number. An autoscaler does not
+       start from 0, so it also returns after `kubectl scale --replicas 0`. */}}
 {{- $hasScaler := or $scales (and .Values.gitOps (gt (int $values.replicas) 0)) }}
 {{- $max := ternary $values.autoscaling.maxReplicas $values.replicas $scales | int }}
 {{- $live := lookup "apps/v1" "Deployment" .Release.Namespace $name | default dict }}
 {{- $liveScaler := lookup "autoscaling/v2" "HorizontalPodAutoscaler" .Release.Namespace $name }}
-{{- $keeps := and $hasScaler $live (or (not $liveScaler) (dig "metadata" "annotations" "stentor/replicas" "" $live)) }}
+{{- $isStopped := eq (dig "spec" "replicas" 1 $live | int) 0 }}
+{{- $keeps := and $hasScaler $live (or (not $liveScaler) $isStopped (dig "metadata" "annotations" "stentor/replicas" "" $live)) }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
