@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use futures_util::{StreamExt, TryStreamExt, stream};
+use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use stentor_engine::{
     access, command,
     effect::Outcome,
@@ -40,30 +40,57 @@ const PAGE: usize = 256;
 /// Conversations or users that are checked at a time.
 const CONCURRENCY: usize = 16;
 
+/// Where the repair of an app continues after a failure.
+#[derive(Debug)]
+enum Progress {
+    Conversations(Option<ConversationId>),
+    Users(Option<UserId>),
+    Done,
+}
+
 /// Repairs each shard that is led here, once per rescue, until the broker stops.
 pub(crate) async fn run(node: Arc<Node>) {
-    let (mut repaired, mut views) = (BTreeSet::new(), node.meta.watch());
+    let (mut repaired, mut unfinished, mut views) = (BTreeSet::new(), BTreeMap::new(), node.meta.watch());
     loop {
         let view = views.borrow_and_update().clone().unwrap_or_default();
+        let leaders = node.replicas.leaders();
+        unfinished.retain(|&(rescues, shard), _| rescues == view.rescues && leaders.iter().any(|it| it.shard == shard));
         let Some(times) = view.lost.and_then(|lost| lists::suspect(lost, node.wall_ms())) else {
+            for (_, shard) in std::mem::take(&mut unfinished).into_keys() {
+                tracing::warn!(event = "list_repair_incomplete", %shard, "some users' lists may disagree with the participants");
+            }
+            drop(leaders);
             let Ok(()) = views.changed().await else { return };
             continue;
         };
-        for hosted in node.replicas.leaders().iter().filter(|it| it.shard != META_SHARD && it.ready()) {
-            let done = (view.rescues, hosted.shard);
-            if repaired.contains(&done) {
+        for hosted in leaders.iter().filter(|it| it.shard != META_SHARD && it.ready()) {
+            let key = (view.rescues, hosted.shard);
+            if repaired.contains(&key) {
                 continue;
             }
             let repair = Repair { node: &node, hosted, times: &times, apps: view.settings.names() };
-            match Box::pin(repair.shard()).await {
+            match Box::pin(repair.shard(unfinished.entry(key).or_default())).await {
                 Ok(()) => {
-                    repaired.insert(done);
+                    unfinished.remove(&key);
+                    repaired.insert(key);
                     tracing::info!(target: NEWS, event = "lists_repaired", shard = %hosted.shard, "the users' lists agree with the participants");
                 }
                 Err(why) => tracing::debug!(shard = %hosted.shard, ?why, "the repair of lists is retried"),
             }
         }
+        drop(leaders);
         tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Skips a conversation or user that a retry would not repair either.
+fn skip_if_final(result: Result<(), NotRead>, id: &str) -> Result<(), NotRead> {
+    match result {
+        Err(NotRead::Refused(refusal)) if !refusal.retryable => {
+            tracing::warn!(event = "list_repair_incomplete", id, ?refusal, "a conversation or user is skipped");
+            Ok(())
+        }
+        result => result,
     }
 }
 
@@ -76,32 +103,36 @@ struct Repair<'a> {
 }
 
 impl Repair<'_> {
-    async fn shard(&self) -> Result<(), NotRead> {
+    async fn shard(&self, progress: &mut BTreeMap<AppId, Progress>) -> Result<(), NotRead> {
+        let mut result = Ok(());
         for app in self.apps.iter().filter_map(|app| AppId::new(app).ok()) {
-            // A restore replaces the rows, and a frozen app refuses every command.
-            if !self.node.meta.is_paused(app.as_str().as_bytes()) {
-                self.conversations(&app).await?;
-                self.users(&app).await?;
-            }
+            let progress = progress.entry(app.clone()).or_insert(Progress::Conversations(None));
+            result = result.and(self.app(&app, progress).await);
         }
-        Ok(())
+        result
     }
 
-    /// A replica that no longer leads can be behind. Its successor repeats the repair.
-    fn check_leader(&self) -> Result<(), NotRead> {
-        if self.hosted.ready() { Ok(()) } else { Err(Reason::Unavailable.into()) }
-    }
-
-    async fn conversations(&self, app: &AppId) -> Result<(), NotRead> {
-        let mut after = None;
+    async fn app(&self, app: &AppId, progress: &mut Progress) -> Result<(), NotRead> {
         loop {
-            self.check_leader()?;
-            let page = self.hosted.reader.conversations(app.as_str(), "", after.as_ref(), PAGE).await?;
-            let Some(last) = page.last().cloned() else { return Ok(()) };
-            let repairs: Vec<_> = page.iter().map(|id| self.resend(app, id)).collect();
-            stream::iter(repairs).buffer_unordered(CONCURRENCY).try_collect::<()>().await?;
-            after = Some(last);
+            *progress = match progress {
+                Progress::Done => return Ok(()),
+                // A replica that no longer leads can be behind. Its successor repeats the repair.
+                _ if !self.hosted.ready() => return Err(Reason::Unavailable.into()),
+                // A restore replaces the rows, and a frozen app refuses every command.
+                _ if self.node.meta.is_paused(app.as_str().as_bytes()) => return Err(Reason::Unavailable.into()),
+                Progress::Conversations(after) => self.conversations(app, after.as_ref()).await?,
+                Progress::Users(after) => self.users(app, after.as_ref()).await?,
+            };
         }
+    }
+
+    /// Repairs a page of conversations.
+    async fn conversations(&self, app: &AppId, after: Option<&ConversationId>) -> Result<Progress, NotRead> {
+        let mut page = self.hosted.reader.conversations(app.as_str(), "", after, PAGE).await?;
+        let repairs: Vec<_> =
+            page.iter().map(|id| self.resend(app, id).map(|result| skip_if_final(result, id.as_str()))).collect();
+        stream::iter(repairs).buffer_unordered(CONCURRENCY).try_collect::<()>().await?;
+        Ok(page.pop().map_or(Progress::Users(None), |last| Progress::Conversations(Some(last))))
     }
 
     /// Sends a conversation's suspect changes of participants again, since the users' shards may have lost them.
@@ -166,17 +197,14 @@ impl Repair<'_> {
         }
     }
 
-    async fn users(&self, app: &AppId) -> Result<(), NotRead> {
-        let mut after = None;
-        loop {
-            self.check_leader()?;
-            let page = self.hosted.reader.users(app.as_str(), after.as_ref(), PAGE).await?;
-            let page: Vec<_> = page.iter().map(UserId::new).collect::<Result<_, _>>().map_err(bad_id)?;
-            let Some(last) = page.last().cloned() else { return Ok(()) };
-            let repairs: Vec<_> = page.iter().map(|user| self.check_list(app, user)).collect();
-            stream::iter(repairs).buffer_unordered(CONCURRENCY).try_collect::<()>().await?;
-            after = Some(last);
-        }
+    /// Repairs a page of users.
+    async fn users(&self, app: &AppId, after: Option<&UserId>) -> Result<Progress, NotRead> {
+        let page = self.hosted.reader.users(app.as_str(), after, PAGE).await?;
+        let mut page: Vec<_> = page.iter().map(UserId::new).collect::<Result<_, _>>().map_err(bad_id)?;
+        let repairs: Vec<_> =
+            page.iter().map(|id| self.check_list(app, id).map(|result| skip_if_final(result, id.as_str()))).collect();
+        stream::iter(repairs).buffer_unordered(CONCURRENCY).try_collect::<()>().await?;
+        Ok(page.pop().map_or(Progress::Done, |last| Progress::Users(Some(last))))
     }
 
     /// Checks the suspect rows of a user's list, since the conversations' shards may have lost their changes.

@@ -336,8 +336,11 @@ async fn two_of_five_brokers_are_lost_and_one_is_replaced_before_the_rescue() {
 fn a_shard_without_a_survivor_starts_empty_only_when_that_is_confirmed() {
     let cluster = five_brokers();
     let id = (0..).map(|n| format!("talk-{n}")).find(|id| shard_of(id) == 1).unwrap();
-    let create = ["conversation", "create", "--id", &id, "--kind", "group"];
-    cluster.run(&create, b"").well();
+    // This user's shard survives.
+    let user = (0..).map(|n| format!("user-{n}")).find(|id| shard_of(id) == 2).unwrap();
+    let is_listed = || cluster.run(&["conversation", "list", "--user", &user], b"").stdout.contains(&id);
+    cluster.run(&["conversation", "create", "--id", &id, "--kind", "group", "--participant", &user], b"").well();
+    wait_until("the conversation is listed", is_listed);
     cluster.run(&["send", &id, "backed up"], b"").well();
     let backups = tempfile::tempdir().unwrap();
     let place = backups.path().to_str().unwrap();
@@ -359,6 +362,7 @@ fn a_shard_without_a_survivor_starts_empty_only_when_that_is_confirmed() {
     assert_eq!(cluster.run(&["admin", "restore", place, "--merge"], b"").code, 2, "the newest backup is no default");
     cluster.run(&["admin", "restore", place, "--backup", &backup, "--merge"], b"").well();
     assert!(cluster.run(&["history", &id], b"").well().stdout.contains("backed up"));
+    wait_until("the conversation is listed again", is_listed);
     is_fully_replicated(&cluster);
     cluster.run(&["admin", "verify"], b"").well();
 }

@@ -52,11 +52,14 @@ pub(crate) async fn run(core: Arc<Core>) {
     let (store, config, metrics) = (files.store.clone(), &core.config.files, &*files.metrics);
     let sweeper = Sweeper { store, keep_deleted: config.keep_deleted(), take_over_from: config.take_over_from.clone() };
     let (cluster, mut due) = (Cluster { core: core.clone(), handlers: Handlers::new(core.clone()) }, Instant::now());
-    let mut owner = None;
+    let (mut owner, mut must_take_over) = (None, false);
     loop {
         sleep(sweeper.interval().min(POLL)).await;
         // After a promotion, the first pass takes the store from the old primary region.
-        if std::mem::replace(&mut owner, core.instance()) != owner {
+        // It is retried at each poll, since the region's bucket may not be writable yet.
+        let previous = std::mem::replace(&mut owner, core.instance());
+        must_take_over |= previous.is_some() && previous != owner;
+        if must_take_over {
             due = Instant::now();
         }
         if !has_turn(&core) {
@@ -68,6 +71,7 @@ pub(crate) async fn run(core: Arc<Core>) {
             metrics.removed_files.inc_by(swept.removed);
             metrics.removed_file_bytes.inc_by(swept.removed_bytes);
             log(&outcome, &swept);
+            must_take_over &= outcome.is_err();
             match outcome {
                 Ok(()) => report(metrics, &swept, swept.skipped > 0),
                 Err(_) => drop(metrics.file_sweep_failing.set(1)),

@@ -61,7 +61,8 @@ pub(crate) async fn run(node: &Arc<Node>, request: &RescueRequest) -> Result<Res
     let fenced = Survey { is_resumed: before.is_resumed, ..fenced };
     let (fences, mut plan) = (plan.lost, fenced.plan());
     plan.finish.standby = standby;
-    plan.finish.lost = lists::lost_changes(&plan, fenced.is_resumed, fenced.now_ms).filter(|_| view.level >= LEVEL_6);
+    let lost = lists::lost_changes(&plan, fenced.is_resumed, request.confirm_empty_shards, fenced.now_ms);
+    plan.finish.lost = lost.filter(|_| view.level >= LEVEL_6);
     if plan.lost != fences {
         return Err(Reason::Unavailable.with("the cluster has changed during the rescue; run it again"));
     }

@@ -39,7 +39,7 @@ pub(super) fn next_standby(
             view.region(other.broker)
         )));
     }
-    let lost = survey.brokers.iter().map(|broker| view.region(broker.id.broker)).filter(|name| *name != region);
-    let lost: BTreeSet<_> = lost.collect();
+    let lost = survey.brokers.iter().map(|broker| view.region(broker.id.broker));
+    let lost: BTreeSet<_> = lost.filter(|name| ![region, ""].contains(name)).collect();
     Ok(Some(lost.first().filter(|_| lost.len() == 1).map(|name| (*name).to_owned()).unwrap_or_default()))
 }

@@ -20,8 +20,14 @@ const RESUMED_LOSS_MS: u64 = 24 * 3_600_000;
 const REPEAT_FOR_MS: u64 = 6 * 3_600_000;
 
 /// What the data shards of a plan may lose; `None` if it rescues none.
-pub fn lost_changes(plan: &Plan, is_resumed: bool, now_ms: u64) -> Option<LostChanges> {
+///
+/// Also `None` if a shard starts empty, or may have in an interrupted attempt. A restore brings its conversations and
+/// users back, and would skip the rows that a repair has changed.
+pub fn lost_changes(plan: &Plan, is_resumed: bool, allows_empty: bool, now_ms: u64) -> Option<LostChanges> {
     let data = plan.shards.iter().filter(|it| ShardId(it.takeover.shard) != META_SHARD);
+    if (is_resumed && allows_empty) || data.clone().any(|it| it.takeover.last.is_none()) {
+        return None;
+    }
     let earlier = is_resumed.then(|| now_ms.saturating_sub(RESUMED_LOSS_MS));
     Some(LostChanges { from_ms: data.map(|it| it.complete_until_ms).chain(earlier).min()?, to_ms: now_ms })
 }

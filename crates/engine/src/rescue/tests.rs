@@ -191,6 +191,15 @@ fn an_empty_shard_goes_to_a_survivor_with_a_copy_of_the_meta_shard() {
     assert_eq!(holders(&survey.plan())[1], (1, 1));
 }
 
+#[test]
+fn lists_are_not_repaired_against_a_shard_that_starts_empty() {
+    let empty = survey(&[1, 2], &[3, 4, 5], Vec::new()).plan();
+    assert_eq!(lists::lost_changes(&empty, false, true, NOW_MS), None);
+    let kept = survey(&[1], &[1, 2, 3], vec![replica(1, 1, (1, 9), &[&[1, 2, 3]])]).plan();
+    assert!(lists::lost_changes(&kept, false, true, NOW_MS).is_some());
+    assert_eq!(lists::lost_changes(&kept, true, true, NOW_MS), None);
+}
+
 fn apply_at(level: ApplyLevel, rows: &mut MemoryRows, command: &Command) -> Outcome {
     rows.outcome(5, level, command)
 }
