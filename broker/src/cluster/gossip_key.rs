@@ -106,7 +106,10 @@ pub(crate) fn add_nodes(nodes: &mut Vec<NodeStatus>, gossiped: Vec<gossip::Node>
         });
         if let Some(node) = nodes.get_mut(place) {
             (node.zone, node.version, node.consumers) = (card.zone, card.version, card.consumers);
-            node.region = card.region;
+            // The recorded region of a broker is the one that counts.
+            if node.region.is_empty() {
+                node.region = card.region;
+            }
             (node.connections, node.draining) = (card.connections, node.draining || card.draining);
         }
     }

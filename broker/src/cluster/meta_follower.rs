@@ -68,7 +68,9 @@ pub(crate) async fn follow(node: Arc<Node>, reader: ShardReader, own: ReplicaId)
             Ok(Some(mut view)) => {
                 relocate(&mut view, &node);
                 node.levels.heard(view.level);
-                node.clocks.set_alone(view.brokers.len() == 1);
+                // Timers must not wait for the clock of an absent standby.
+                let primaries = view.brokers.iter().filter(|it| !view.is_standby(BrokerId(it.broker))).count();
+                node.clocks.set_alone(primaries == 1 && !view.is_standby(node.broker));
                 node.links.fence(&view.fences().to_proto());
                 node.gossip.hear_keys(&view.gossip_keys);
                 node.hook.traces.iter().for_each(|traces| traces.of_cluster(&view.cluster_id));

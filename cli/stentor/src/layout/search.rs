@@ -1,10 +1,7 @@
-//! The search index of a development cluster: the folder `search` in the cluster's, held by its first gateway. The
-//! configuration files do not name it, so released versions can still start with them.
+//! The search index of a development cluster: the folder `search` in the cluster's, held by its first gateway. The first
+//! gateway of each further region has another. The configuration files do not name them, so released versions can still start.
 
-use std::{
-    fs, io,
-    path::{Path, PathBuf},
-};
+use std::{fs, io, path::Path};
 
 use stentor_cli_core::{
     cluster_file::{ClusterFile, Role},
@@ -25,7 +22,7 @@ const LISTEN: &str = "127.0.0.1:0";
 pub(crate) fn choose(dir: &Path, is_on: bool) -> Result<(), Failure> {
     let chosen = match is_on && cfg!(feature = "extensions") {
         true => fs::remove_file(dir.join(OFF)),
-        false => fs::write(dir.join(OFF), "").and_then(|()| fs::remove_dir_all(dir.join(FOLDER))),
+        false => fs::write(dir.join(OFF), "").and_then(|()| remove_indexes(dir)),
     };
     match chosen {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
@@ -35,15 +32,28 @@ pub(crate) fn choose(dir: &Path, is_on: bool) -> Result<(), Failure> {
     }
 }
 
-/// The folder of the index, if this node holds it.
-fn folder_of(dir: &Path, file: &ClusterFile, node: &str) -> Option<PathBuf> {
-    let first = file.nodes.iter().find(|node| node.role == Role::Gateway)?;
-    (first.name == node && !dir.join(OFF).exists()).then(|| dir.join(FOLDER))
+fn remove_indexes(dir: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(dir)? {
+        let name = entry?.file_name();
+        if name == FOLDER || name.to_string_lossy().starts_with(&format!("{FOLDER}-gateway-")) {
+            fs::remove_dir_all(dir.join(name))?;
+        }
+    }
+    Ok(())
+}
+
+/// The name of the index's folder, if this node holds one.
+fn folder_of(dir: &Path, file: &ClusterFile, name: &str) -> Option<String> {
+    let gateways = || file.nodes.iter().filter(|node| node.role == Role::Gateway);
+    let region = &gateways().find(|node| node.name == name)?.region;
+    let (place, first) = gateways().enumerate().find(|(_, node)| node.region == *region)?;
+    let folder = if place == 0 { FOLDER.to_owned() } else { format!("{FOLDER}-{name}") };
+    (first.name == name && !dir.join(OFF).exists()).then_some(folder)
 }
 
 /// The section `[search]` of a gateway of `dev`.
 pub(crate) fn config_of(dir: &Path, file: &ClusterFile, gateway: &str) -> SearchConfig {
-    let folder = folder_of(dir, file, gateway);
+    let folder = folder_of(dir, file, gateway).map(|name| dir.join(name));
     SearchConfig { listen: folder.as_ref().and_then(|_| LISTEN.parse().ok()), folder, ..SearchConfig::default() }
 }
 
@@ -55,9 +65,7 @@ pub(crate) fn variables(dir: &Path, file: &ClusterFile, node: &str) -> Vec<(&'st
     };
     let has = |name: &str, key: &str| section(name).is_some_and(|section| section.get(key).is_some());
     let is_placed = || file.nodes.iter().any(|node| has(&node.name, "folder") || has(&node.name, "opensearch"));
-    if folder_of(dir, file, node).is_none() || is_placed() {
-        return Vec::new();
-    }
+    let Some(folder) = folder_of(dir, file, node).filter(|_| !is_placed()) else { return Vec::new() };
     let listen = (!has(node, "listen")).then(|| ("STENTOR__SEARCH__LISTEN", LISTEN.to_owned()));
-    [("STENTOR__SEARCH__FOLDER", format!("../{FOLDER}"))].into_iter().chain(listen).collect()
+    [("STENTOR__SEARCH__FOLDER", format!("../{folder}"))].into_iter().chain(listen).collect()
 }

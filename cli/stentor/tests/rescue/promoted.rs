@@ -113,7 +113,7 @@ async fn every_feature_continues_in_the_promoted_region() {
     };
     assert_eq!([next(&phone, text).await, next(&phone, text).await], ["unconsumed", "afterwards"], "from the cursor");
     // This session knew only the lost gateway by its configuration.
-    desk.show(&"tea".parse().unwrap()).await.unwrap();
+    desk.show(&stentor_client::ConversationId::new("tea").unwrap()).await.unwrap();
     let is_online = |row: &Value| row["user"] == "ann" && row["state"] == "online";
     wait_until("presence", || says(&cluster, "presence --conversation tea --user bob").iter().any(is_online));
     let late = send_file(&cluster, "late");

@@ -62,6 +62,7 @@ async fn three_regions_keep_leaders_where_they_are_wanted_and_survive_the_loss_o
     // The devices know only gateway-1 by their configuration.
     load.continues();
     wait_until("region c leads", || column(&cluster, "leaders") == Some(json!([0, 0, all])));
+    wait_until("another region's index has the messages", || is_found(&cluster, "message"));
     cluster.node("start", "gateway-1");
     assert_eq!(load.check(&cluster, &json!({ "shards": [] })).await, 0);
 }
@@ -168,11 +169,13 @@ async fn a_full_standby_refuses_no_send_and_catches_up_from_the_compressed_log()
     edit_config(&cluster, "broker-2", "[store]\n", FULL);
     let starting = start(&cluster, "broker-2");
     let load = Load::start(&cluster).await;
-    let has_refused = || cluster.state("broker-2") != "stopped" && lag_ms(&cluster).is_some_and(|ms| ms > 5_000);
-    wait_until("the standby falls behind", has_refused);
+    wait_until("the standby reports its disk", || cluster.log("broker-2").contains("disk_full"));
+    load.continues();
+    wait_until("the leaders hear from it", || lag_ms(&cluster).is_some_and(|ms| ms < 1_000));
     load.continues();
     abandon(starting);
     edit_config(&cluster, "broker-2", FULL, "[store]\n");
+    wait_until("the standby falls behind", || lag_ms(&cluster).is_some_and(|ms| ms > 3_000));
     cluster.node("start", "broker-2");
     wait_until("the standby has caught up", || lag_ms(&cluster).is_some_and(|ms| ms < 1_000));
     assert_eq!(load.check(&cluster, &json!({ "shards": [] })).await, 0);
@@ -190,8 +193,8 @@ fn a_standby_keeps_its_last_broker_and_a_mistyped_region_moves_no_vote() {
     edit_config(&cluster, "broker-2", "region = \"b\"", "region = \"bb\"");
     cluster.node("start", "broker-2");
     wait_until("the broker warns", || cluster.log("broker-2").contains("region_ignored"));
-    eventually("the standby takes over", || region(&cluster, "switch b"));
     assert_eq!(column(&cluster, "region"), Some(json!(["a", "b"])));
+    eventually("the standby takes over", || region(&cluster, "switch b"));
 }
 
 #[test]

@@ -92,7 +92,8 @@ fn the_most_complete_log_continues_also_on_a_learner_or_in_a_joint_membership() 
     let plan =
         survey(&[1, 2, 3], &[1, 2, 5], vec![replica(1, 1, (2, 90), voters), replica(1, 2, (3, 50), voters)]).plan();
     assert_eq!(holders(&plan), [(1, 2)]);
-    assert_eq!((plan.shards[0].complete_until_ms, plan.shards[0].takeover.term), (50, 1_003));
+    // The stamps are of applied entries, which the best log has too.
+    assert_eq!((plan.shards[0].complete_until_ms, plan.shards[0].takeover.term), (90, 1_003));
     assert_eq!(plan.lost.iter().collect::<Vec<_>>(), [dir(4, 1), dir(5, 1)]);
     let joint: &[&[u32]] = &[&[1, 4, 5], &[1, 2, 5]];
     let plan = survey(&[1, 2, 3], &[1, 2, 5], vec![replica(1, 1, (2, 9), joint), replica(1, 2, (2, 8), joint)]).plan();
