@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{
     api::ways::Way,
-    support::{eventually, files, list, next, processes::Processes, wait_until},
+    support::{eventually, files, list, next, processes::Processes, run, wait_until},
 };
 
 const REGION_A: [&str; 2] = ["gateway-1", "broker-1"];
@@ -159,7 +159,7 @@ fn an_old_primary_that_still_runs_removes_no_new_file_or_backup_and_stops_on_con
     back_up();
     wait_until("the old sweep gives up", || cluster.log("gateway-1").contains("file_store_foreign"));
     assert_eq!(files(&cluster.dir.join("files")).len(), stored);
-    let listed = says(&cluster, &format!("admin backup list {}", backups.path().display()));
+    let listed = run(&["admin", "backup", "list", backups.path().to_str().unwrap(), "--json"], b"").well().rows();
     assert!(listed.iter().any(|it| it["backup"] == backup), "{backup} in {listed:?}");
 
     let starting = REGION_B.map(|node| start(&cluster, node));
