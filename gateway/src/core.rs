@@ -85,6 +85,8 @@ struct View {
     shards: Arc<BTreeMap<ShardId, SharedShard>>,
     /// By their places at this gateway. One that is gone keeps its place: sessions may still name it.
     places: Arc<Vec<SharedShard>>,
+    /// How often a rescue has undone a split that this gateway knew.
+    generation: u8,
     brokers: Arc<[Broker]>,
     /// Where brokers serve the public API.
     apis: Vec<Address>,
@@ -504,7 +506,7 @@ impl Core {
     fn each(&self, what: impl Fn(&mut Shard, &Around<'_>)) {
         let view = self.view.load();
         let around = self.around(&view);
-        view.shards.values().for_each(|shard| what(&mut shard.lock(), &around));
+        view.places.iter().for_each(|shard| what(&mut shard.lock(), &around));
     }
 
     fn around<'a>(&'a self, view: &View) -> Around<'a> {

@@ -16,7 +16,7 @@ use stentor_proto::{
     internal, v1,
 };
 use stentor_telemetry::Delivery;
-use stentor_transport::token::{BadToken, Caller};
+use stentor_transport::token::Caller;
 use tokio::{sync::Notify, time::Instant};
 
 use crate::{
@@ -154,8 +154,8 @@ pub(crate) struct News {
     pub(crate) addressed: Vec<(Place, Bytes)>,
     /// A newer session of the same device took over on this gateway.
     pub(crate) superseded: bool,
-    /// The session's token is good no longer.
-    pub(crate) disowned: Option<BadToken>,
+    /// The session must end with this refusal, mostly because of its token.
+    pub(crate) disowned: Option<Box<v1::Refusal>>,
     push_bytes: usize,
     /// Ticks until the session is woken for news that can wait.
     ticks_left: Option<u8>,
@@ -320,9 +320,9 @@ impl Inbox {
         self.tell(|news| news.superseded = true);
     }
 
-    /// The session's token is good no longer.
-    pub(crate) fn disown(&self, why: BadToken) {
-        self.tell(|news| news.disowned = Some(why));
+    /// Ends the session with a refusal.
+    pub(crate) fn disown(&self, why: impl Into<v1::Refusal>) {
+        self.tell(|news| news.disowned = Some(Box::new(why.into())));
     }
 
     /// Wakes the session without news.

@@ -122,9 +122,11 @@ pub(crate) struct Shard {
 }
 
 impl Shard {
-    /// `place` is its own at this gateway, below [`limits::MAX_SHARDS`].
-    pub(crate) fn new(id: ShardId, place: u16, end_slot: u16, metrics: &Metrics) -> Self {
-        let first = u64::from(id.0) << SHARD_SHIFT | 1;
+    /// `place` is its own at this gateway, below [`limits::MAX_SHARDS`]. Each `generation` has other request ids, so that a
+    /// late response to a retired state of the same shard meets nobody.
+    pub(crate) fn new(id: ShardId, place: u16, end_slot: u16, generation: u8, metrics: &Metrics) -> Self {
+        let generation = u64::from(generation % 8);
+        let first = u64::from(id.0) << SHARD_SHIFT | generation << (SHARD_SHIFT - 4) | 1;
         let limits = PipeLimits { entries: Policy::PIPE.capacity() / MIN_COST, bytes: Policy::PIPE.capacity() };
         Self {
             id,
@@ -146,7 +148,7 @@ impl Shard {
             fanout: Fanout::new(place),
             relayed: Default::default(),
             attached: None,
-            epoch: 0,
+            epoch: generation << 8,
             attached_ms: 0,
             beat_ms: 0,
             term: 0,

@@ -104,7 +104,8 @@ def standby(cluster: MeasuredCluster, results: Results) -> None:
         p50_ms[state] = send_p50_ms(cluster, 200, 10)
     cluster.run("admin", "region", "set", "--standby", "")
     base_ms = send_p50_ms(cluster, 200, 10)
-    rows = [Row(f"the standby {state}", ms, base_ms, most=1.2) for state, ms in p50_ms.items()]
+    # A running standby shares this machine's cores and disk, so that row has no limit.
+    rows = [Row(f"the standby {it}", ms, base_ms, most=None if it == "runs" else 1.2) for it, ms in p50_ms.items()]
     results.table("send p50 at 200/s, ms", rows, ("no standby", "with it"))
 
 

@@ -29,7 +29,7 @@ use super::{
     Links,
     codec::{self, BadMessage},
     link::{Lane, Link, LinkError, PeerAnswer, Route},
-    snapshot,
+    pre_votes, snapshot,
 };
 
 type Error = RPCError<TypeConfig>;
@@ -188,7 +188,11 @@ impl RaftNetworkV2<TypeConfig> for Way {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, Error> {
-        self.ask_for_vote(Message::PreVote(codec::encode_vote(&rpc)), &option).await
+        let (shard, peer) = (self.route.shard, self.route.to.broker);
+        self.links.pre_votes.sent(shard, peer, pre_votes::rank(&rpc));
+        let response = self.ask_for_vote(Message::PreVote(codec::encode_vote(&rpc)), &option).await;
+        self.links.pre_votes.ended(shard, peer);
+        response
     }
 
     async fn full_snapshot(

@@ -5,6 +5,7 @@ pub(crate) mod codec;
 pub(crate) mod forward;
 pub(crate) mod link;
 pub(crate) mod pace;
+pub(crate) mod pre_votes;
 pub(crate) mod replaced;
 pub(crate) mod snapshot;
 pub(crate) mod traffic;
@@ -65,6 +66,7 @@ pub(crate) struct Links {
     fences: ArcSwap<Fences>,
     /// Which shards are parked: no vote may be asked for there.
     pub(crate) parking: Arc<Parking>,
+    pub(crate) pre_votes: pre_votes::PreVotes,
     /// This broker's callers that wait for a feed.
     pub(crate) feed_hints: Arc<stentor_api::FeedHints>,
     /// What all snapshots share.
@@ -87,6 +89,7 @@ impl Links {
             replaced: Arc::default(),
             fences: ArcSwap::default(),
             parking,
+            pre_votes: Default::default(),
             feed_hints: Arc::default(),
             snapshots,
             transfers: AtomicU64::new(1),

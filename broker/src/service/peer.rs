@@ -345,6 +345,9 @@ fn dispatch(node: &Arc<Node>, hosted: Arc<HostedShard>, message: Message) -> Res
         }
         Message::PreVote(request) => {
             let request = codec::decode_vote(&request).map_err(bad)?;
+            if node.links.pre_votes.outranks(hosted.shard, crate::network::pre_votes::rank(&request)) {
+                return Err(error("OUTRANKED", "this replica stands for election itself"));
+            }
             Box::pin(async move { vote_answer(hosted.raft.pre_vote(request).await) })
         }
         Message::Transfer(request) => {

@@ -55,7 +55,10 @@ impl Agreement {
 
     /// Forgets the entries, since a rescue writes others at the positions of lost ones.
     pub(super) fn forget_entries(&self) {
-        self.known.lock().results.clear();
+        let mut known = self.known.lock();
+        known.results.clear();
+        // The number of a lost split's child is assigned again.
+        known.leaders.clear();
     }
 
     pub(super) fn problems(&self) -> Vec<String> {

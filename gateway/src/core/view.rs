@@ -14,6 +14,7 @@ use stentor_engine::{
 use stentor_proto::{
     ids::{ApplyLevel, BrokerId, ShardId, Slot},
     internal::{BrokerInfo, FeedWait, GatewayFrame, PlacementRow, gateway_frame::Frame},
+    reason::Reason,
     v1::Safeguards,
 };
 use stentor_transport::{Address, view::Snapshot};
@@ -154,10 +155,18 @@ impl Core {
         (last.placement, last.leaders) = (snapshot.placement, snapshot.leaders);
     }
 
-    /// Adds the shards that are new. None is removed: a rescue of the meta shard can drop a child from the placement for a
-    /// while, and its parent still passes requests on.
+    /// Adds the shards that are new. A rescue can undo a split: the child is then removed, and the parent gets a new state.
     fn place_shards(&self, view: &mut View, placement: &PlacementRow) -> Result<(), String> {
-        view.slots = Arc::new(SlotMap::from_row(placement).map_err(|error| error.to_string())?);
+        let slots = Arc::new(SlotMap::from_row(placement).map_err(|error| error.to_string())?);
+        let known = view.shards.len();
+        for (id, old) in std::mem::replace(&mut view.slots, slots).cover(slots::ALL) {
+            if view.slots.slots_of(id).is_none_or(|new| new.start != old.start || new.end > old.end) {
+                Arc::make_mut(&mut view.shards).remove(&id);
+            }
+        }
+        if view.shards.len() < known {
+            view.generation = view.generation.wrapping_add(1);
+        }
         // No device has anything in the meta shard, and places are counted.
         for (id, range) in view.slots.cover(slots::ALL) {
             if view.shards.contains_key(&id) {
@@ -166,7 +175,13 @@ impl Core {
             if view.places.len() >= limits::MAX_SHARDS as usize {
                 return Err("too many shards came and went".into());
             }
-            let shard = Arc::new(Mutex::new(Shard::new(id, view.places.len() as u16, range.end, &self.metrics)));
+            let shard = Arc::new(Mutex::new(Shard::new(
+                id,
+                view.places.len() as u16,
+                range.end,
+                view.generation,
+                &self.metrics,
+            )));
             Arc::make_mut(&mut view.places).push(shard.clone());
             Arc::make_mut(&mut view.shards).insert(id, shard);
         }
@@ -191,6 +206,20 @@ impl Core {
         }
         self.view.store(next.clone());
         drop(locked);
+        if next.generation != before.generation {
+            self.retire_shards(before, next);
+        }
+    }
+
+    /// Stops the states that `next` no longer has. All sessions end, since they may watch topics there.
+    fn retire_shards(&self, before: &View, next: &View) {
+        let is_kept = |id, shard| next.shards.get(id).is_some_and(|it| Arc::ptr_eq(it, shard));
+        for (_, shard) in before.shards.iter().filter(|(id, shard)| !is_kept(*id, *shard)) {
+            shard.lock().retire(&self.around(next));
+        }
+        let refusal = Reason::Unavailable.with("a rescue has undone the split of a shard; connect again");
+        let sessions = self.places.read().everybody();
+        sessions.iter().for_each(|session| session.disown(refusal.clone()));
     }
 
     /// The current slots of the shards.
@@ -224,7 +253,10 @@ impl Core {
 mod tests {
     use stentor_engine::placement::plan;
     use stentor_gossip::Gossip;
-    use stentor_proto::{ids::ReplicaId, internal::PlacementView};
+    use stentor_proto::{
+        ids::ReplicaId,
+        internal::{PlacementView, ShardPlacement},
+    };
     use stentor_transport::{Host, view::Decoder};
 
     use super::*;
@@ -254,6 +286,22 @@ mod tests {
             assert_eq!(located(None), None);
             assert_eq!(located(announced).as_deref(), expected);
         }
+    }
+
+    #[test]
+    fn a_lost_split_replaces_the_parent_and_removes_the_child() {
+        let (core, whole) = (core(), plan(&[ReplicaId::from_u64(1 << 32 | 1)], 2, 1).unwrap());
+        let mut split = whole.clone();
+        split.push(ShardPlacement { shard: 3, first_slot: 4_096, ..whole[1].clone() });
+        split[1].end_slot = 4_096;
+        let states = |version, shards: &[ShardPlacement]| {
+            place(&core, PlacementView { version, shards: shards.to_vec(), ..Default::default() });
+            let view = core.view.load();
+            let place = |shard| view.places.iter().position(|it| Arc::ptr_eq(it, shard)).unwrap();
+            Vec::from_iter(view.shards.values().map(place))
+        };
+        assert_eq!([states(1, &whole), states(2, &split)], [vec![0, 1], vec![0, 1, 2]]);
+        assert_eq!([states(3, &whole), states(4, &split)], [vec![3, 1], vec![3, 1, 4]]);
     }
 
     #[test]

@@ -365,7 +365,7 @@ impl Session {
             self.fatal(Reason::SessionSuperseded.refusal());
         }
         if let Some(why) = news.disowned {
-            self.fatal(why.into());
+            self.fatal(*why);
         }
     }
 

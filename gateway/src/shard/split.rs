@@ -51,6 +51,12 @@ impl Shard {
         self.children.push(Child { first_slot, shard: shard.clone() });
     }
 
+    /// Sends nothing more, since a rescue has undone a split of its slots. What waits here expires.
+    pub(crate) fn retire(&mut self, around: &Around<'_>) {
+        self.route = Default::default();
+        self.detach(0, around);
+    }
+
     /// Refuses the queries whose slots a split has divided. Their senders must see the new placement by now.
     pub(super) fn refuse_divided(&mut self) {
         self.divided.drain(..).for_each(|ticket| ticket.answer(Err(Reason::WrongShard.refusal())));

@@ -1,5 +1,6 @@
 //! Coordinates a rescue on the broker that got the admin call; `stentor_engine::rescue` plans it. The order matters: all
 //! survivors are fenced before any shard changes, and the meta shard comes last, so that a repeat finds the remaining work.
+//! Only a meta shard with unapplied entries comes first, since they can change the placement.
 
 mod promotion;
 pub(crate) mod survivor;
@@ -56,7 +57,16 @@ pub(crate) async fn run(node: &Arc<Node>, request: &RescueRequest) -> Result<Res
     // Only behind the fences are the survivors' logs final.
     let alive: Vec<ReplicaId> = before.survivors().collect();
     let brokers = before.brokers.iter().map(|it| Broker { answers: it.answers.filter(|id| alive.contains(id)), ..*it });
-    let fenced = survey(node, &view, brokers.collect(), &plan.finish.fences).await?;
+    let mut fenced = survey(node, &view, brokers.collect(), &plan.finish.fences).await?;
+    let early = fenced.plan().shards.into_iter().find(|it| is_meta(&it) && has_unapplied(&view, it));
+    let view = if let Some(meta) = &early {
+        confirm(&fenced, &fenced.plan())?;
+        let view = take_over_meta(node, &view, meta).await?;
+        fenced = survey(node, &view, fenced.brokers, &[]).await?;
+        view
+    } else {
+        view.clone()
+    };
     // This call's own fences are no sign of an interruption.
     let fenced = Survey { is_resumed: before.is_resumed, ..fenced };
     let (fences, mut plan) = (plan.lost, fenced.plan());
@@ -70,7 +80,27 @@ pub(crate) async fn run(node: &Arc<Node>, request: &RescueRequest) -> Result<Res
     take_over(node, &view, &plan.shards).await?;
     take_over_children(node, &view, &fenced, &plan).await?;
     finish(node, &view, &plan).await?;
+    plan.shards.splice(..0, early);
     Ok(response(&view, &plan, true))
+}
+
+fn has_unapplied(view: &MetaView, meta: &Rescued) -> bool {
+    view.level >= LEVEL_6 && meta.takeover.last.is_some_and(|last| view.position < last.index)
+}
+
+/// Commits the whole log of the meta shard, and returns the view after it.
+async fn take_over_meta(node: &Arc<Node>, view: &MetaView, meta: &Rescued) -> Result<Arc<MetaView>, Refusal> {
+    let takeovers = vec![meta.takeover.clone()];
+    order(node, view, meta.holder.broker, RescueOrder { takeovers, finish: None }).await?;
+    // The takeover appends one entry, and the new leader another.
+    let (elected, deadline) = (meta.takeover.last.map_or(0, |last| last.index) + 2, Instant::now() + STEP_TIMEOUT);
+    while Instant::now() < deadline {
+        if let Some(view) = node.meta.view().filter(|view| view.position >= elected) {
+            return Ok(view);
+        }
+        sleep(RETRY_DELAY).await;
+    }
+    Err(Reason::Unavailable.with(format!("{} has the newest placement; call that one", name(view, meta.holder.broker))))
 }
 
 /// Asks which directory answers for each broker.

@@ -99,7 +99,7 @@ pub(crate) async fn carry_out(node: &Arc<Node>, order: RescueOrder) -> Result<()
             META_SHARD => finish.clone().map(command::fence_brokers),
             _ => Some(command::raise_seq_floor(takeover.floor)),
         };
-        async move { take_over(node, takeover, command.ok_or(Reason::Malformed)?).await }
+        take_over(node, takeover, command)
     });
     takeovers.buffer_unordered(CONCURRENCY).try_collect().await
 }
@@ -113,8 +113,8 @@ async fn propose(node: &Node, finish: FenceBrokers) -> Result<(), Refusal> {
     }
 }
 
-async fn take_over(node: &Arc<Node>, takeover: Takeover, command: Command) -> Result<(), Refusal> {
-    command::check(&command)?;
+async fn take_over(node: &Arc<Node>, takeover: Takeover, command: Option<Command>) -> Result<(), Refusal> {
+    command.iter().try_for_each(command::check)?;
     let shard = ShardId(takeover.shard);
     let hosted = replica(node, shard).await?;
     let now = report(&hosted).await?;
@@ -125,7 +125,7 @@ async fn take_over(node: &Arc<Node>, takeover: Takeover, command: Command) -> Re
     let alone = vec![hosted.own.to_u64()];
     let membership = Membership { configs: vec![MembershipConfig { voters: alone.clone() }], nodes: alone };
     let membership = wire::membership_from_proto(&membership).map_err(|_| Reason::Internal)?;
-    let bundles = [command].into_iter().chain(takeover.splits.iter().copied().map(split::split)).map(|command| {
+    let bundles = command.into_iter().chain(takeover.splits.iter().copied().map(split::split)).map(|command| {
         let mut bundle = Builder::new();
         bundle.push(&command::encode(&command));
         EntryPayload::Normal(BundleBytes::new(
