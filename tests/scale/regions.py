@@ -18,6 +18,7 @@ import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
+from functools import partial
 from pathlib import Path
 
 from harness import Results, Row, conduct, log
@@ -27,6 +28,7 @@ from support.cluster import Failure, Object, until
 
 PRIMARY, STANDBY = ("broker-1", "broker-3", "broker-5"), ("broker-2", "broker-4", "broker-6")
 FILL_BYTES = 50_000
+SETTLED_BYTES = 50_000_000
 TIMEOUT_S = 1_800
 
 
@@ -50,6 +52,13 @@ def status(cluster: MeasuredCluster) -> Object:
     with suppress(Failure):
         return cluster.json("admin", "region", "status")
     return {}
+
+
+def set_standby(cluster: MeasuredCluster) -> bool:
+    with suppress(Failure):
+        cluster.run("admin", "region", "set", "--standby", "b")
+        return True
+    return False
 
 
 def await_standby(cluster: MeasuredCluster) -> None:
@@ -118,6 +127,14 @@ def fill(cluster: MeasuredCluster, size: float) -> None:
         seconds = max(2.0, min(missing / max(rate, 1) - seconds, 60))
 
 
+def await_checkpoints(cluster: MeasuredCluster) -> None:
+    """A standby cannot slow the fill down, so its checkpoints can be far behind after it."""
+    for node in cluster.nodes("broker"):
+        backlog = partial(cluster.metrics, node["name"], "stentor_store_undurable_log_bytes")
+        log(f"{node['name']} has {backlog()[0] / 1e6:,.0f} MB without a checkpoint")
+        until(lambda: backlog()[0] < SETTLED_BYTES, TIMEOUT_S, "checkpoints", 0.5)  # noqa: B023
+
+
 def send_until_lost(cluster: MeasuredCluster, token: str, acknowledged: list[Object]) -> None:
     with closing(cluster.connect("broker-1")) as connection, suppress(OSError, http.client.HTTPException, Failure):
         while True:
@@ -130,14 +147,15 @@ def kept_seqs(cluster: MeasuredCluster) -> set[int]:
 
 
 def promotion(cluster: MeasuredCluster, results: Results, gigabytes: float, replicas: int) -> None:
-    lost = PRIMARY[:replicas]
-    cluster.up("--no-search", "--regions", "a,b", "--brokers", 2 * replicas, "--gateways", 2)
-    until(lambda: len(status(cluster).get("regions", [])) == 2, what="the regions")
-    cluster.run("admin", "region", "set", "--standby", "b")
-    cluster.run("admin", "region", "switch", "a")
+    lost = [f"broker-{number + 1}" for number in range(replicas)]
+    cluster.up("--no-search", "--regions", "a", "--brokers", replicas, "--gateways", 1)
+    until(lambda: set_standby(cluster), what="the brokers' regions", every_s=0.5)
+    for role in (*["broker"] * replicas, "gateway"):
+        cluster.run("cluster", "add", "--role", role, "--region", "b")
     cluster.run("conversation", "create", "--id", "tea", "--participant", "bob")
     fill(cluster, gigabytes * 1e9)
     await_standby(cluster)
+    await_checkpoints(cluster)
     stored = cluster.stored()
     acknowledged: list[Object] = []
     with ThreadPoolExecutor() as pool:

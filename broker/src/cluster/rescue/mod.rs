@@ -78,7 +78,7 @@ pub(crate) async fn run(node: &Arc<Node>, request: &RescueRequest) -> Result<Res
     }
     confirm(&fenced, &plan)?;
     take_over(node, &view, &plan.shards).await?;
-    take_over_children(node, &view, &fenced, &plan).await?;
+    take_over_children(node, &view, &fenced, &mut plan).await?;
     finish(node, &view, &plan).await?;
     plan.shards.splice(..0, early);
     Ok(response(&view, &plan, true))
@@ -171,7 +171,12 @@ async fn take_over(node: &Arc<Node>, view: &MetaView, shards: &[Rescued]) -> Res
 }
 
 /// A takeover commits the splits in its holder's log. Their children have the parent's old members, and need a takeover too.
-async fn take_over_children(node: &Arc<Node>, view: &MetaView, fenced: &Survey, plan: &Plan) -> Result<(), Refusal> {
+async fn take_over_children(
+    node: &Arc<Node>,
+    view: &MetaView,
+    fenced: &Survey,
+    plan: &mut Plan,
+) -> Result<(), Refusal> {
     let deadline = Instant::now() + CHILD_TIMEOUT;
     let remaining = loop {
         match survey(node, view, fenced.brokers.clone(), &[]).await {
@@ -181,6 +186,10 @@ async fn take_over_children(node: &Arc<Node>, view: &MetaView, fenced: &Survey, 
             Err(refusal) => return Err(refusal),
         }
     };
+    // The placement can list a child before the rescue ends.
+    let holders = &mut plan.finish.holders;
+    let planned: BTreeSet<u32> = holders.iter().map(|it| it.shard).collect();
+    holders.extend(remaining.finish.holders.into_iter().filter(|it| !planned.contains(&it.shard)));
     let mut children = remaining.shards;
     let is_taken = |shard| plan.shards.iter().any(|it| it.takeover.shard == shard && !it.is_split_off);
     children.retain(|it| it.takeover.last.is_some() && !is_taken(it.takeover.shard));
