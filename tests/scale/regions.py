@@ -18,7 +18,6 @@ import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
-from functools import partial
 from pathlib import Path
 
 from harness import Results, Row, conduct, log
@@ -28,7 +27,6 @@ from support.cluster import Failure, Object, until
 
 PRIMARY, STANDBY = ("broker-1", "broker-3", "broker-5"), ("broker-2", "broker-4", "broker-6")
 FILL_BYTES = 50_000
-SETTLED_BYTES = 50_000_000
 TIMEOUT_S = 1_800
 
 
@@ -113,8 +111,7 @@ def standby(cluster: MeasuredCluster, results: Results) -> None:
         p50_ms[state] = send_p50_ms(cluster, 200, 10)
     cluster.run("admin", "region", "set", "--standby", "")
     base_ms = send_p50_ms(cluster, 200, 10)
-    # A running standby shares this machine's cores and disk, so that row has no limit.
-    rows = [Row(f"the standby {it}", ms, base_ms, most=None if it == "runs" else 1.2) for it, ms in p50_ms.items()]
+    rows = [Row(f"the standby {it}", ms, base_ms, most=1.2) for it, ms in p50_ms.items()]
     results.table("send p50 at 200/s, ms", rows, ("no standby", "with it"))
 
 
@@ -125,14 +122,6 @@ def fill(cluster: MeasuredCluster, size: float) -> None:
         options = ("--size", FILL_BYTES, "--window", 128, "--seconds", f"{seconds:.1f}")
         rate = cluster.json("bench", "send", *options, *ONCE)["phases"][0]["median"]["rate_per_s"] * FILL_BYTES
         seconds = max(2.0, min(missing / max(rate, 1) - seconds, 60))
-
-
-def await_checkpoints(cluster: MeasuredCluster) -> None:
-    """A standby cannot slow the fill down, so its checkpoints can be far behind after it."""
-    for node in cluster.nodes("broker"):
-        backlog = partial(cluster.metrics, node["name"], "stentor_store_undurable_log_bytes")
-        log(f"{node['name']} has {backlog()[0] / 1e6:,.0f} MB without a checkpoint")
-        until(lambda: backlog()[0] < SETTLED_BYTES, TIMEOUT_S, "checkpoints", 0.5)  # noqa: B023
 
 
 def send_until_lost(cluster: MeasuredCluster, token: str, acknowledged: list[Object]) -> None:
@@ -155,7 +144,6 @@ def promotion(cluster: MeasuredCluster, results: Results, gigabytes: float, repl
     cluster.run("conversation", "create", "--id", "tea", "--participant", "bob")
     fill(cluster, gigabytes * 1e9)
     await_standby(cluster)
-    await_checkpoints(cluster)
     stored = cluster.stored()
     acknowledged: list[Object] = []
     with ThreadPoolExecutor() as pool:
