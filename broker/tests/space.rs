@@ -1,4 +1,4 @@
-//! Tests brokers whose disks fill up, and a snapshot whose receiver restarts. The disks are simulated, the sockets real.
+//! Tests brokers whose disks fill up or stall, and a snapshot whose receiver restarts. The disks are simulated, the sockets real.
 
 use stentor_broker::{Environment, Place, status};
 use stentor_proto::v1::{
@@ -62,6 +62,34 @@ async fn a_full_follower_stops_sends_but_neither_reads_nor_deletions() {
 
     disks[follower].set_space(SIZE, SIZE);
     accepts_sends(&cluster, "third").await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_with_stalled_checkpoints_falls_behind_and_catches_up() {
+    const BOUND: u64 = 256 << 10;
+    const SENDS: u64 = 80;
+    let (mut cluster, mut disks) = (Cluster::configure(3, 1), Vec::new());
+    for n in 0..3 {
+        cluster.configs[n].store.undurable_log_bytes = BOUND;
+        disks.push(start_on(&mut cluster, n, SIZE).await);
+    }
+    cluster.ready().await;
+    let ann = cluster.caller(0, "ann");
+    eventually("the conversation is created", || async { ann.create("tea", &[]).await.ok() }).await;
+    let follower = if eventually("there is a leader", || cluster.leader_of(0, 1)).await == 2 { 1 } else { 2 };
+    let applied = || cluster.metric(follower, "stentor_store_entries_applied_total");
+    let (before, text) = (applied().await, "x".repeat(50_000));
+
+    disks[follower].stall_flushes(true);
+    for n in 0..SENDS {
+        eventually("a send is accepted", || async { ann.send("tea", &format!("k{n}"), &text).await.ok() }).await;
+    }
+    let backlog = cluster.metric(follower, "stentor_store_undurable_log_bytes").await;
+    assert!((2 * BOUND..8 * BOUND).contains(&backlog), "{backlog} of {} bytes", SENDS * 50_000);
+
+    disks[follower].stall_flushes(false);
+    eventually("the follower catches up", || async { (applied().await >= before + SENDS).then_some(()) }).await;
     cluster.stop().await;
 }
 

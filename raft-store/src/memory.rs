@@ -94,6 +94,8 @@ pub(crate) struct Platter {
     sync_delay: Duration,
     /// Until when syncs hang, and until when loads of rows do.
     hung_until: [Option<tokio::time::Instant>; 2],
+    /// Whether flushes of the state wait.
+    stalls_flushes: watch::Sender<bool>,
     faults: DiskFaults,
     operations: u64,
     end_at: Option<(u64, End)>,
@@ -273,6 +275,7 @@ impl MemoryDisk {
             torn: true,
             sync_delay: Duration::ZERO,
             hung_until: [None; 2],
+            stalls_flushes: watch::Sender::new(false),
             faults: DiskFaults::default(),
             operations: 0,
             end_at: None,
@@ -317,6 +320,11 @@ impl MemoryDisk {
     pub fn hang(&self, lasts: Duration, syncs: bool) {
         let until = tokio::time::Instant::now() + lasts;
         self.shared.platter.lock().hung_until = [syncs.then_some(until), Some(until)];
+    }
+
+    /// Stalls or resumes flushes of the state, as RocksDB does while its compactions are behind. The log still syncs.
+    pub fn stall_flushes(&self, stalls: bool) {
+        self.shared.platter.lock().stalls_flushes.send_replace(stalls);
     }
 
     /// From now on these faults happen.
@@ -421,6 +429,12 @@ impl Life {
         let mut platter = self.disk.shared.platter.lock();
         platter.alive(self.life)?;
         f(&mut platter, self.life)
+    }
+
+    /// Waits while flushes are stalled.
+    pub(crate) async fn while_flushes_stall(&self) {
+        let mut stalls = self.disk.shared.platter.lock().stalls_flushes.subscribe();
+        while *stalls.borrow_and_update() && stalls.changed().await.is_ok() {}
     }
 
     /// Waits while the disk's loads hang, or else its syncs.

@@ -135,6 +135,13 @@ def kept_seqs(cluster: MeasuredCluster) -> set[int]:
     return {event["seq"] for event in events if "seq" in event}
 
 
+def accepts_send(cluster: MeasuredCluster) -> bool:
+    with suppress(Failure):
+        cluster.run("send", "tea", "promoted")
+        return True
+    return False
+
+
 def promotion(cluster: MeasuredCluster, results: Results, gigabytes: float, replicas: int) -> None:
     lost = [f"broker-{number + 1}" for number in range(replicas)]
     cluster.up("--no-search", "--regions", "a", "--brokers", replicas, "--gateways", 1)
@@ -153,7 +160,7 @@ def promotion(cluster: MeasuredCluster, results: Results, gigabytes: float, repl
             os.kill(cluster.node(node)["pid"], signal.SIGKILL)
     began = time.monotonic()
     shards = cluster.json("admin", "region", "promote", "b", "--confirm-lost", ",".join(lost))["shards"]
-    cluster.run("send", "tea", "promoted")
+    until(lambda: accepts_send(cluster), TIMEOUT_S, "the first send", 0.1)
     promoted_s, kept = time.monotonic() - began, kept_seqs(cluster)
     announced_ms = min(shard["complete_until_ms"] for shard in shards if shard["shard"])
     missing = [int(sent["stampMs"]) for sent in acknowledged if int(sent["seq"]) not in kept]

@@ -218,7 +218,8 @@ pub struct StoreTuning {
     pub checkpoint_log_bytes: u64,
     /// A shard is checkpointed at the latest after so long, in ms.
     pub checkpoint_interval_ms: u64,
-    /// Log that no durable checkpoint covers, in bytes, over all shards.
+    /// Log that no durable checkpoint covers, in bytes, over all shards. At this bound the broker refuses commands, and at
+    /// twice the bound it falls behind as a follower.
     pub undurable_log_bytes: u64,
     /// Log entries kept in memory, in bytes per shard.
     pub tail_bytes: usize,

@@ -288,6 +288,12 @@ fn fits(node: &Node, shard: ShardId, entries: &[Bytes]) -> bool {
     entries.is_empty() || shard == META_SHARD || node.store.has_space_for_entries(entries.iter().map(Bytes::len).sum())
 }
 
+/// A follower whose checkpoints are slower than its leaders falls behind, since the backlog occupies memory. It takes twice
+/// as much as a leader, so that commands that were admitted still commit.
+fn is_backlogged(node: &Node, shard: ShardId, entries: &[Bytes]) -> bool {
+    !entries.is_empty() && shard != META_SHARD && node.store.has_backlog(2)
+}
+
 /// Whether the request would give an empty replica entries from before a split.
 fn needs_snapshot(node: &Node, hosted: &HostedShard, request: &AppendRequest) -> bool {
     request.prev.is_none()
@@ -314,6 +320,9 @@ fn dispatch(node: &Arc<Node>, hosted: Arc<HostedShard>, message: Message) -> Res
         }
         Message::Append(request) if !fits(node, hosted.shard, &request.entries) => {
             return Err(error("DISK_FULL", "this broker has no space for the entries"));
+        }
+        Message::Append(request) if is_backlogged(node, hosted.shard, &request.entries) => {
+            return Err(error("OVERLOADED", "this broker's checkpoints are behind"));
         }
         Message::Append(request) if needs_snapshot(node, &hosted, &request) => {
             return Err(error("SPLIT", "an empty replica of a shard that was split begins with a snapshot"));

@@ -321,13 +321,20 @@ async fn drill(seed: u64) -> Result<Coverage, String> {
     }
 }
 
+/// Seeds whose rescue loses a split, or commits one that the meta shard has not applied.
+const LOSSES_DURING_SPLITS: [u64; 4] = [20, 63, 123, 178];
+
 #[test]
 fn an_interrupted_promotion_loses_only_what_it_announces() {
-    let seeds = std::env::var("STENTOR_SEEDS").unwrap_or_else(|_| "0..12".into());
-    let (from, to) = seeds.split_once("..").unwrap();
-    let (seeds, total) =
-        (Mutex::new(from.parse::<u64>().unwrap()..to.parse().unwrap()), Mutex::new(Coverage::default()));
-    let (count, failed) = (seeds.lock().clone().count(), Mutex::new(Vec::new()));
+    let seeds: Vec<u64> = match std::env::var("STENTOR_SEEDS") {
+        Ok(range) => {
+            let (from, to) = range.split_once("..").unwrap();
+            (from.parse().unwrap()..to.parse().unwrap()).collect()
+        }
+        Err(_) => (0..12).chain(LOSSES_DURING_SPLITS).collect(),
+    };
+    let (count, seeds) = (seeds.len(), Mutex::new(seeds.into_iter()));
+    let (total, failed) = (Mutex::new(Coverage::default()), Mutex::new(Vec::new()));
     let next = || seeds.lock().next();
     let work = || {
         while let Some(seed) = next() {

@@ -174,6 +174,7 @@ impl MemoryDb {
 
     pub(crate) async fn flush(&self) -> Result<(), DbError> {
         let upto = self.life.with(|platter, _| Ok(platter.table(&self.key)?.pending.len()))?;
+        self.life.while_flushes_stall().await;
         self.life.sync_time().await;
         self.flush_upto(upto)
     }

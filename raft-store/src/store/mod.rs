@@ -383,8 +383,13 @@ impl Store {
 
     /// True while new work should be refused (`OVERLOADED`): undurable log or dirty rows fill their bounds.
     pub fn overloaded(&self) -> bool {
+        self.has_backlog(1)
+    }
+
+    /// Whether the log or the rows that wait for a checkpoint have reached `multiple` times their bound.
+    pub fn has_backlog(&self, multiple: u64) -> bool {
         let (log, rows) = (self.undurable.log.load(Relaxed), self.undurable.rows.load(Relaxed));
-        log >= self.config.undurable_log_bytes || rows >= self.config.cache_bytes
+        log / multiple >= self.config.undurable_log_bytes || rows as u64 / multiple >= self.config.cache_bytes as u64
     }
 
     /// Waits for the next shard that should be checkpointed: call `raft.trigger().snapshot()` for it, then ask again.

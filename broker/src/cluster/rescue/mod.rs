@@ -58,9 +58,10 @@ pub(crate) async fn run(node: &Arc<Node>, request: &RescueRequest) -> Result<Res
     let alive: Vec<ReplicaId> = before.survivors().collect();
     let brokers = before.brokers.iter().map(|it| Broker { answers: it.answers.filter(|id| alive.contains(id)), ..*it });
     let mut fenced = survey(node, &view, brokers.collect(), &plan.finish.fences).await?;
-    let early = fenced.plan().shards.into_iter().find(|it| is_meta(&it) && has_unapplied(&view, it));
+    let first_plan = fenced.plan();
+    let early = first_plan.shards.iter().find(|it| is_meta(it) && has_unapplied(&view, it)).cloned();
     let view = if let Some(meta) = &early {
-        confirm(&fenced, &fenced.plan())?;
+        confirm(&fenced, &first_plan)?;
         let view = take_over_meta(node, &view, meta).await?;
         fenced = survey(node, &view, fenced.brokers, &[]).await?;
         view
