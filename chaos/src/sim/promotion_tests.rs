@@ -321,8 +321,8 @@ async fn drill(seed: u64) -> Result<Coverage, String> {
     }
 }
 
-/// Seeds whose rescue loses a split, or commits one that the meta shard has not applied.
-const LOSSES_DURING_SPLITS: [u64; 4] = [20, 63, 123, 178];
+/// Seeds whose rescue loses a split, commits one that the meta shard has not applied, or is overtaken by one.
+const LOSSES_DURING_SPLITS: [u64; 5] = [20, 63, 123, 178, 715];
 
 #[test]
 fn an_interrupted_promotion_loses_only_what_it_announces() {

@@ -18,7 +18,7 @@ use crate::{
     regions,
     rescue::{self, Fences},
     rows::Rows,
-    rules::Rules,
+    rules::{LEVEL_6, Rules},
     state,
 };
 
@@ -66,7 +66,7 @@ impl Operation for FenceBrokers {
         }
         // From here on nothing is read.
         changed.into_iter().for_each(|(key, row)| txn.rows.put(key, row.into()));
-        remove_fenced(&mut placement, &fences, &self.holders);
+        remove_fenced(&mut placement, &fences, &self.holders, txn.ctx.level);
         placement.version += SKIPPED_VERSIONS;
         txn.rows.put(placement_key(), placement.into());
         // The rescued shards have entries of this level, which an older release cannot apply.
@@ -95,9 +95,13 @@ fn promote(cluster: &mut ClusterRow, standby: &str, has_new_lineage: bool) {
     }
 }
 
-fn remove_fenced(placement: &mut PlacementRow, fences: &Fences, holders: &[Holder]) {
-    let holders: BTreeMap<u32, u64> = holders.iter().map(|holder| (holder.shard, holder.replica)).collect();
+fn remove_fenced(placement: &mut PlacementRow, fences: &Fences, holders: &[Holder], level: ApplyLevel) {
+    let mut holders: BTreeMap<u32, u64> = holders.iter().map(|holder| (holder.shard, holder.replica)).collect();
     for placed in &mut placement.shards {
+        // A shard that is already taken over can split before the rescue ends. Parents come before their children.
+        if let Some(&inherited) = holders.get(&placed.parent).filter(|_| placed.parent > 0 && level >= LEVEL_6) {
+            holders.entry(placed.shard).or_insert(inherited);
+        }
         let holder = holders.get(&placed.shard).copied();
         let mut left = placed.replicas.clone();
         left.retain(|&id| !fences.covers(ReplicaId::from_u64(id)));

@@ -6,7 +6,7 @@ use stentor_proto::{
     ids::{ConversationId, DeviceId, Seq, SessionNo, ShardId, UserId},
     internal::{
         BrokerState, Command, Create, FenceBrokers, Holder, Lineage, Membership, MembershipConfig, PutBroker,
-        RaftLogId, ReplicaSurvey, Send, ShardPlacement, Stay,
+        RaftLogId, ReplicaSurvey, Send, ShardPlacement, Split, Stay,
     },
     reason::Reason,
     v1::ConversationKind,
@@ -314,6 +314,22 @@ fn fenced_brokers_leave_the_placement_once_and_return_with_a_later_directory() {
     let before = rows.clone();
     assert_eq!(apply(&mut rows, &fence), Outcome::Done);
     assert!(rows == before && state(&rows) == BrokerState::Unspecified);
+}
+
+#[test]
+fn children_that_were_split_off_during_a_rescue_are_placed_on_the_holder_of_their_parent() {
+    let mut rows = MemoryRows::default();
+    let split = |shard, child, slot| crate::split::finish_split(ShardId(shard), Split { child, slot });
+    let placement = command::put_placement(vec![placed(0, &[1]), placed(1, &[1])], 0);
+    let fences = vec![Fence { broker: 1, incarnation: 101 }];
+    let holders = [(0, 2), (1, 3)].map(|(shard, on)| Holder { shard, replica: ids(&[on])[0] }).to_vec();
+    let fence = command::fence_brokers(FenceBrokers { fences, holders, ..FenceBrokers::default() });
+    for command in [command::put_cluster("c", 1), placement, split(1, 2, 100), split(2, 3, 200), fence] {
+        assert_eq!(apply(&mut rows, &command), Outcome::Done);
+    }
+    let Some(Row::Placement(row)) = rows.rows.get(&meta::placement_key()) else { panic!("no placement") };
+    let replicas: Vec<_> = row.shards.iter().map(|it| it.replicas.clone()).collect();
+    assert_eq!(replicas, [2, 3, 3, 3].map(|on| ids(&[on])));
 }
 
 #[test]
