@@ -7,7 +7,7 @@ use std::{
     path::PathBuf,
     process::{Command, Stdio},
     sync::{
-        Arc,
+        Arc, Mutex,
         atomic::{AtomicBool, AtomicU64, Ordering},
     },
     thread::JoinHandle,
@@ -91,13 +91,16 @@ impl Drop for Mixed {
 /// Sends lines, a hundred a second, until it is told to stop; every line must be acknowledged.
 struct Traffic {
     stop: Arc<AtomicBool>,
+    /// Nothing is sent while this is locked.
+    pause: Arc<Mutex<()>>,
     sender: JoinHandle<usize>,
 }
 
 impl Traffic {
     fn start(cluster: &Mixed, conversation: &str) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
-        let (stopped, mut sent) = (stop.clone(), 0);
+        let pause = Arc::new(Mutex::new(()));
+        let (stopped, paused, mut sent) = (stop.clone(), pause.clone(), 0);
         let args = ["send", conversation, "--stdin", "--rate", "100", "--json", "--timeout", "120"];
         let mut child = cluster.command(Build::Released, &args);
         child.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
@@ -106,6 +109,7 @@ impl Traffic {
             let mut lines = child.stdin.take().unwrap();
             let output = std::thread::spawn(move || Ended::new(child.wait_with_output().unwrap()));
             while !stopped.load(Ordering::Relaxed) {
+                drop(paused.lock());
                 writeln!(lines, "line {sent}").unwrap();
                 sent += 1;
                 std::thread::sleep(std::time::Duration::from_millis(10));
@@ -116,7 +120,12 @@ impl Traffic {
             assert_eq!(acknowledged, sent, "{}", ended.stderr);
             sent
         });
-        Self { stop, sender }
+        Self { stop, pause, sender }
+    }
+
+    fn paused(&self, during: impl FnOnce()) {
+        let _pause = self.pause.lock();
+        during();
     }
 
     fn stop(self) -> usize {
@@ -180,7 +189,7 @@ impl Probe {
             }
             refused
         });
-        Self(Traffic { stop, sender })
+        Self(Traffic { stop, pause: Arc::default(), sender })
     }
 
     fn stop(self) {
@@ -386,7 +395,8 @@ fn upgrade_and_roll_back(cluster: &Mixed, level: u32, check: impl Fn(&Mixed), sp
     replace("gateway-1", Build::Released);
     replace("broker-2", Build::Released);
     replace("broker-1", Build::Released);
-    cluster.verified();
+    // Replicas are compared at equal positions, which constant writes can keep apart.
+    traffic.paused(|| cluster.verified());
     replace("broker-1", Build::This);
     replace("broker-2", Build::This);
     // The other way round it works too.
