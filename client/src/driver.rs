@@ -320,6 +320,14 @@ impl Driver {
             }
             // A word for this moment: without a connection there is nobody to hear it.
             Some(Command::Signal { signal }) => drop(self.session.signal(*signal)),
+            Some(Command::OpenRoom { conversation, view_after, reply }) => {
+                // A caller that has gone would never close it.
+                if let Err(Ok(())) = reply.send(self.session.open_room(&conversation, view_after)) {
+                    self.session.close_room(&conversation);
+                }
+            }
+            Some(Command::CloseRoom(conversation)) => self.session.close_room(&conversation),
+            Some(Command::Applaud(conversation, reaction)) => self.session.applaud(&conversation, reaction),
             Some(Command::ReadAgain(conversation)) => self.session.read_again(&conversation),
             Some(Command::Away(away)) => self.session.set_away(away),
             Some(Command::WatchPresence(request)) => self.session.watch_presence(*request),
@@ -471,6 +479,7 @@ impl Driver {
             Command::Close { done } => drop(done.send(())),
             // Their callers see that the answer never comes.
             Command::Subscribe { .. } | Command::Unsubscribe { .. } => {}
+            Command::OpenRoom { .. } | Command::CloseRoom(_) | Command::Applaud(..) => {}
             Command::ReadAgain(_)
             | Command::Signal { .. }
             | Command::Reconnect

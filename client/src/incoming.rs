@@ -143,6 +143,32 @@ pub enum Incoming {
         /// As from [`crate::Client::send`].
         result: Result<Sent, crate::ClientError>,
     },
+    /// The next item of a live room that the user has not joined; see [`crate::Client::live_room`].
+    #[non_exhaustive]
+    Viewed {
+        /// The room.
+        conversation: ConversationId,
+        /// An event or a hidden range.
+        item: crate::Item,
+    },
+    /// A viewer was too far behind. The events that were left out may have deleted any earlier message.
+    #[non_exhaustive]
+    Skipped {
+        /// The room.
+        conversation: ConversationId,
+        /// The stream continues after this seq.
+        upto: Seq,
+    },
+    /// The audience of an open live room, at most once per second. A hint.
+    #[non_exhaustive]
+    Viewers {
+        /// The room.
+        conversation: ConversationId,
+        /// About how many connections follow it; 0 if it is no longer live.
+        count: u32,
+        /// The applause since the previous item, by the number of the reaction.
+        applause: Vec<u32>,
+    },
     /// Something about this device's keys; see [`crate::encryption`].
     #[cfg(feature = "encryption")]
     Encryption(crate::encryption::Notice),

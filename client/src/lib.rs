@@ -52,6 +52,7 @@ pub mod feed;
 pub mod files;
 mod inbox;
 mod incoming;
+mod live;
 mod message;
 mod people;
 mod push;

@@ -37,6 +37,9 @@ pub(crate) enum Command {
     Unsubscribe { conversation: ConversationId },
     Request { call: Box<Call>, reply: RequestTicket },
     Signal { signal: Box<v1::Signal> },
+    OpenRoom { conversation: ConversationId, view_after: Option<Seq>, reply: oneshot::Sender<Result<(), Full>> },
+    CloseRoom(ConversationId),
+    Applaud(ConversationId, u32),
     ReadAgain(ConversationId),
     Away(bool),
     WatchPresence(Box<v1::GetPresenceRequest>),
@@ -214,6 +217,7 @@ impl Shared {
                 | Incoming::Received { .. }
                 | Incoming::Expired { .. }
                 | Incoming::ViewChanged { .. }
+                | Incoming::Viewers { .. }
                 | Incoming::SendFinished { .. }
                 | Incoming::StoreFailed(_)
                     if crowded =>

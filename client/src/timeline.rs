@@ -10,7 +10,7 @@ use stentor_proto::{ids::key_crc, method::messages, v1};
 use self::line::Line;
 use crate::{
     About, Client, ConversationId, Event, EventKind, Hidden, HiddenReason, Incoming, Item, Seq, StampMs,
-    conversations::verify, error::Result, rpc::default,
+    conversations::verify, error::Result, live::OpenRoom, rpc::default,
 };
 
 /// The settings of a [`Timeline`]. Start from `default()` and assign the fields that you need.
@@ -55,6 +55,7 @@ pub struct Timeline {
     client: Client,
     conversation: ConversationId,
     window: Window,
+    room: Option<OpenRoom>,
 }
 
 /// The state of a timeline, without IO.
@@ -80,6 +81,8 @@ struct Window {
     is_stale: bool,
     /// Lines whose votes or replies only the server can count.
     recount: BTreeSet<u64>,
+    /// It has so many readers that others' events must not make each of them read.
+    is_live_room: bool,
 }
 
 /// Lines of history, and the seqs that they stand for.
@@ -97,11 +100,31 @@ impl Client {
     pub fn timeline(&self, conversation: &ConversationId, options: TimelineOptions) -> Timeline {
         let page_size = options.page_size.max(1);
         let options = TimelineOptions { page_size, max_items: options.max_items.max(page_size as usize), ..options };
-        Timeline { client: self.clone(), conversation: conversation.clone(), window: Window { options, ..default() } }
+        Timeline {
+            client: self.clone(),
+            conversation: conversation.clone(),
+            window: Window { options, ..default() },
+            room: None,
+        }
     }
 }
 
 impl Timeline {
+    pub(crate) fn of_room(mut self, room: OpenRoom) -> Self {
+        (self.room, self.window.is_live_room) = (Some(room), true);
+        self
+    }
+
+    /// About how many connections follow a room of [`Client::live_room`]; otherwise 0.
+    pub fn viewers(&self) -> u32 {
+        self.room.as_ref().map_or(0, |room| room.viewers)
+    }
+
+    /// The applause since the room was opened, by the number of the reaction.
+    pub fn applause(&self) -> &[u64] {
+        self.room.as_ref().map_or(&[], |room| &room.applause)
+    }
+
     /// The items in ascending order, without the events that only change others.
     pub fn items(&self) -> impl DoubleEndedIterator<Item = &Item> + ExactSizeIterator {
         self.window.lines.iter().map(|line| &line.item)
@@ -144,6 +167,15 @@ impl Timeline {
             Incoming::Hidden { conversation, hidden } if *conversation == self.conversation => {
                 window.live(Item::Hidden(*hidden), user);
             }
+            Incoming::Viewed { conversation, item } if *conversation == self.conversation => {
+                window.live(item.clone(), user)
+            }
+            Incoming::Skipped { conversation, upto } if *conversation == self.conversation => window.skip(upto.0),
+            Incoming::Viewers { conversation, count, applause } if *conversation == self.conversation => {
+                let Some(room) = &mut self.room else { return false };
+                room.viewers = *count;
+                room.applause.iter_mut().zip(applause).for_each(|(sum, more)| *sum += u64::from(*more));
+            }
             Incoming::Expired { conversation, first } if *conversation == self.conversation => window.expire(first.0),
             Incoming::ViewChanged { conversation, .. } if *conversation == self.conversation => {
                 // The user may have cleared or deleted messages for themselves, which only history tells.
@@ -160,8 +192,10 @@ impl Timeline {
                 return false;
             }
             Incoming::Ended { conversation, refusal } if *conversation == self.conversation => {
-                if refusal.reason == crate::Reason::UnknownConversation.code() {
-                    *window = Window { options: window.options.clone(), ..default() };
+                // No later deletion would reach the lines of a live room.
+                if window.is_live_room || refusal.reason == crate::Reason::UnknownConversation.code() {
+                    *window =
+                        Window { options: window.options.clone(), is_live_room: window.is_live_room, ..default() };
                 }
             }
             Incoming::UpToDate | Incoming::Connected { .. } => {
@@ -387,6 +421,15 @@ impl Window {
         }
     }
 
+    /// The events that a viewer has skipped may have deleted any line.
+    fn skip(&mut self, upto: u64) {
+        self.head = self.head.max(upto);
+        if upto > self.seen {
+            self.lines.clear();
+            (self.is_stale, self.has_newer, self.to) = (true, false, upto);
+        }
+    }
+
     fn relate(&mut self, later: &Event, user: &str) {
         // After a creation, earlier events belong to a deleted conversation with this id.
         if later.about == Some(About::Cleared) || later.kind == EventKind::Created {
@@ -402,10 +445,11 @@ impl Window {
             },
             _ => None,
         };
-        let recounted = recounted.and_then(held).map(Line::last);
+        let counts = !self.is_live_room || &*later.sender == user || matches!(later.about, Some(About::PollEnd(_)));
+        let recounted = recounted.filter(|_| counts).and_then(held).map(Line::last);
         self.recount.extend(recounted);
         // Only the server knows which reactions, votes and replies were an erased user's.
-        self.is_stale |= matches!(later.about, Some(About::Erasure(_))) && later.seq.0 > self.seen;
+        self.is_stale |= counts && matches!(later.about, Some(About::Erasure(_))) && later.seq.0 > self.seen;
         self.lines.iter_mut().for_each(|line| line.relate(later, user));
     }
 

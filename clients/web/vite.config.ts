@@ -97,8 +97,13 @@ const rawDescriptors: Plugin = {
 /** Fields of descriptor.proto that only compilers and other languages read. */
 const FOR_COMPILERS =
   /^(java_|go_|cc_|py_|objc_|csharp_|swift_|php_|ruby_|optimize_for$|uninterpreted_option$|source_code_info$)/;
-const FOR_GENERATORS = /(lazy|_redact|_support|_conflicts|_accessor|_wire_format|^ctype|^retention|^targets)$/;
-const OF_COMPILERS = ["SourceCodeInfo", "GeneratedCodeInfo", "UninterpretedOption", "FeatureSetDefaults"];
+const FOR_GENERATORS =
+  /(lazy|_redact|_support|_conflicts|_accessor|_wire_format|^ctype|^retention|^targets|^enforce_.*|_visibility)$/;
+const OF_COMPILERS =
+  /^(SourceCodeInfo|GeneratedCodeInfo|UninterpretedOption|FeatureSetDefaults|ExtensionRangeOptions)$/;
+/** The types of the fields that are left out. */
+const UNUSED_TYPES =
+  /^(OptimizeMode|CType|OptionRetention|OptionTargetType|VerificationState|FeatureSupport|\w+Feature|EnforceNamingStyle)$/;
 
 /** Protobuf-ES has all of descriptor.proto as JSON. A field that is left out of it is read as an unknown one. */
 const trimBootstrap: Plugin = {
@@ -112,7 +117,10 @@ const trimBootstrap: Plugin = {
       const file = JSON.parse(json) as { messageType: Partial<DescriptorProto>[] };
       for (const message of file.messageType) {
         message.field = message.field?.filter(({ name }) => !FOR_COMPILERS.test(name) && !FOR_GENERATORS.test(name));
-        if (OF_COMPILERS.includes(message.name ?? "")) Object.assign(message, { field: [], nestedType: [] });
+        if (OF_COMPILERS.test(message.name ?? "")) Object.assign(message, { field: [], nestedType: [] });
+        for (const type of [...(message.nestedType ?? []), ...(message.enumType ?? [])])
+          if (UNUSED_TYPES.test(type.name))
+            Object.assign(type, "value" in type ? { value: [] } : { field: [], enumType: [] });
       }
       // Only compilers read these options, and `optional` is the default label.
       const isUnused = (key: string, value: unknown): boolean =>

@@ -457,6 +457,13 @@ impl Core {
             .ok_or(Reason::Unavailable)?
     }
 
+    /// Counts a session's applause in a live room.
+    pub(crate) fn applaud(&self, app: &AppId, applaud: &v1::Applaud) {
+        if let Ok(id) = self.shard_of(app, &applaud.conversation) {
+            self.with(id, |shard, _| shard.applaud(app, applaud));
+        }
+    }
+
     /// Bytes of the proposals without an answer, in the shard that has most.
     pub(crate) fn waiting_bytes(&self) -> usize {
         self.view.load().shards.values().map(|shard| shard.lock().waiting_bytes()).max().unwrap_or(0)
@@ -519,6 +526,7 @@ impl Core {
             feed_hints: &self.feed_hints,
             placement: view.slots.version(),
             now_ms: self.now_ms(),
+            name: &self.config.name,
             frame_bytes: self.config.limits.max_frame_bytes,
         }
     }

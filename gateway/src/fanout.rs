@@ -92,7 +92,7 @@ struct Watched {
     refused: bool,
 }
 
-/// The sessions that watch one topic, in no order. Less than a `Vec`, since there are many of them.
+/// The sessions that watch one topic, sorted. Less than a `Vec`, since there are many of them.
 #[derive(Default)]
 struct Watchers(Box<[SessionPlace]>);
 
@@ -121,16 +121,16 @@ impl Watchers {
             list.resize(list.capacity(), Self::NOBODY);
             self.0 = list.into_boxed_slice();
         }
-        if let Some(place) = self.0.get_mut(len) {
-            *place = session;
-        }
+        let at = self.0.partition_point(|&place| place < session);
+        self.0.copy_within(at..len, at + 1);
+        self.0[at] = session;
     }
 
     fn remove(&mut self, session: SessionPlace) {
-        let Some(last) = self.len().checked_sub(1) else { return };
-        if let Some(at) = self.0.iter().position(|&place| place == session) {
-            self.0.swap(at, last);
-            self.0[last] = Self::NOBODY;
+        let len = self.len();
+        if let Ok(at) = self.places().binary_search(&session) {
+            self.0.copy_within(at + 1..len, at);
+            self.0[len - 1] = Self::NOBODY;
         }
     }
 }
@@ -142,13 +142,6 @@ impl Watched {
     fn topic(&self) -> Topic<'_> {
         if self.is_user { Topic::User(&self.id) } else { Topic::Conversation(&self.id) }
     }
-}
-
-/// Live events that cannot be used: their broker's fault.
-#[derive(Debug)]
-pub(crate) struct BadLive {
-    pub(crate) slot: Slot,
-    pub(crate) error: BadRun,
 }
 
 /// What became of the wish to watch.
@@ -346,13 +339,8 @@ impl Fanout {
     }
 
     /// A topic's head is at least this.
-    pub(crate) fn head(&mut self, hint: &internal::HeadHint, sessions: &Places) {
-        let topic = match hint.user.as_str() {
-            "" => Topic::Conversation(&hint.conversation),
-            user => Topic::User(user),
-        };
-        let Some(slot) = self.find(&hint.app, topic) else { return };
-        let (place, head) = (self.place(slot), Seq(hint.head));
+    pub(crate) fn head(&mut self, slot: Slot, head: Seq, sessions: &Places) {
+        let place = self.place(slot);
         let Some(Some(watched)) = self.watched.get_mut(slot as usize) else { return };
         let news = HeadNews::new(head, watched.told.tell(head), false);
         if news.holds_back() {
@@ -380,20 +368,24 @@ impl Fanout {
         }
     }
 
-    /// Carries a live push to all sessions that watch its conversation.
-    pub(crate) fn live(&mut self, live: internal::Live, around: &Around<'_>) -> Result<(), BadLive> {
-        let topic = Topic::Conversation(&live.conversation);
-        let Some(slot) = self.find(&live.app, topic) else { return Ok(()) };
+    /// Carries a live push to all sessions that watch its conversation. Returns the last event that made it a live room.
+    pub(crate) fn live(
+        &mut self,
+        slot: Slot,
+        live: &internal::Live,
+        around: &Around<'_>,
+    ) -> Result<Option<Seq>, BadRun> {
         let place = self.place(slot);
-        let Some(Some(watched)) = self.watched.get_mut(slot as usize) else { return Ok(()) };
+        let Some(Some(watched)) = self.watched.get_mut(slot as usize) else { return Ok(None) };
         around.metrics.live_events.inc_by(live.records.len() as u64);
         let sessions = around.sessions.read();
-        let mut records = &live.records[..];
+        let (mut records, mut live_at) = (&live.records[..], None);
         while !records.is_empty() {
             let (part, rest) = records.split_at(part_len(records, around.frame_bytes));
-            let run = run_of_records(part).map_err(|error| BadLive { slot, error })?;
+            let run = run_of_records(part)?;
+            live_at = run.live_at.or(live_at);
             let before = watched.told.tell(run.last);
-            let traced = around.traces.map(|traces| traced(traces, &live, &run)).unwrap_or_default();
+            let traced = around.traces.map(|traces| traced(traces, live, &run)).unwrap_or_default();
             let push = encode(&live.conversation, part, run, before, around.frame_bytes);
             let push = Arc::new(Push { _traced: traced, ..push });
             for inbox in sessions.all(watched.watchers.places()) {
@@ -403,7 +395,7 @@ impl Fanout {
             }
             records = rest;
         }
-        Ok(())
+        Ok(live_at)
     }
 
     fn get(&self, slot: Slot) -> Option<&Watched> {
@@ -491,7 +483,7 @@ fn encode(conversation: &str, records: &[Bytes], run: PushRun, before: Seq, fram
     let short = (frame.len() > frame_bytes).then(|| frame_of(vec![stretch(run.first, run.last)]));
     let credit_bytes = records.iter().map(|r| r.len() as u64).sum();
     let records = if run.restricted.is_empty() { Vec::new() } else { records.to_vec() };
-    Push { frame, credit_bytes, short, run, before, records, _traced: Vec::new() }
+    Push { frame, credit_bytes, short, run, before, records, ..Push::default() }
 }
 
 #[cfg(test)]

@@ -46,7 +46,7 @@ impl World {
         self.fanout.watch(&self.app, topic, *session, inbox)
     }
 
-    fn live(&mut self, records: Vec<Bytes>) -> Result<(), BadLive> {
+    fn live(&mut self, records: Vec<Bytes>) -> Result<(), BadRun> {
         let (links, metrics, sessions) = (&self.links, &self.metrics, &self.sessions);
         let feed_hints = &stentor_api::FeedHints::default();
         let around = Around {
@@ -58,19 +58,17 @@ impl World {
             receipts: &self.receipts,
             placement: PlacementVersion(1),
             now_ms: 0,
+            name: "gateway",
             frame_bytes: 65_536,
         };
-        self.fanout.live(live(records), &around)
+        let Some(slot) = self.fanout.find("app", Topic::Conversation("c")) else { return Ok(()) };
+        self.fanout.live(slot, &live(records), &around).map(drop)
     }
 
     fn registered(&mut self, slot: Slot, head: u64) {
         self.fanout.answered(slot);
         self.fanout.registered(slot, Seq(head), &self.sessions.read());
     }
-}
-
-fn hint(conversation: &str, user: &str, head: u64) -> internal::HeadHint {
-    internal::HeadHint { app: "app".into(), conversation: conversation.into(), user: user.into(), head }
 }
 
 const SHARD: u16 = 7;
@@ -118,7 +116,7 @@ fn events_that_are_not_dense_are_not_carried() {
     let [session] = world.sessions();
     world.watch("c", &session);
     let records = vec![event(4, EventKind::Message, "", b"x"), event(6, EventKind::Message, "", b"x")];
-    assert_eq!(world.live(records).unwrap_err().slot, 0);
+    assert!(world.live(records).is_err());
     assert!(world.live(vec![Bytes::from_static(b"no record")]).is_err());
     assert!(session.1.take().pushes.is_empty());
 }
@@ -179,9 +177,9 @@ fn a_late_session_hears_of_the_registration() {
     assert_eq!(late.1.take().heads[&place(0)], HeadNews::new(Seq(5), Seq(5), true));
     assert_eq!(world.fanout.unwatch(0, first.0), None, "one is left");
     assert_eq!(world.fanout.unwatch(0, first.0), None, "twice does no harm");
-    world.fanout.head(&hint("c", "", 8), &world.sessions.read());
+    world.fanout.head(0, Seq(8), &world.sessions.read());
     assert_eq!(late.1.take().heads[&place(0)], HeadNews::new(Seq(8), Seq(5), false));
-    world.fanout.head(&hint("c", "", 8), &world.sessions.read());
+    world.fanout.head(0, Seq(8), &world.sessions.read());
     assert!(late.1.take().heads.is_empty(), "told already");
 }
 
@@ -218,7 +216,8 @@ fn a_user_is_watched_beside_a_conversation_of_the_same_name() {
     world.watch("c", &of_conversation);
     let topic = Topic::User("c");
     assert_eq!(world.fanout.watch(&world.app, topic, of_user.0, &of_user.1), Begun::New(1));
-    world.fanout.head(&hint("", "c", 3), &world.sessions.read());
+    let slot = world.fanout.find("app", topic).unwrap();
+    world.fanout.head(slot, Seq(3), &world.sessions.read());
     assert_eq!(of_user.1.take().heads[&place(1)].head, Seq(3));
     assert!(of_conversation.1.take().heads.is_empty());
     assert_eq!(world.fanout.conversation(1), None);

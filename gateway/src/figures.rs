@@ -58,9 +58,12 @@ impl FanoutFigure {
             receipts: &self.receipts,
             placement: PlacementVersion(1),
             now_ms: 0,
+            name: "gateway",
             frame_bytes: 64 * 1024,
         };
-        self.fanout.live(internal::Live { shard: 1, app, conversation, records }, &around).is_ok()
+        let live = internal::Live { shard: 1, app, conversation, records };
+        let slot = self.fanout.find(&live.app, Topic::Conversation(&live.conversation));
+        slot.is_some_and(|slot| self.fanout.live(slot, &live, &around).is_ok())
     }
 
     /// Takes everything out of all inboxes, as their sessions do; how many pushes that were.

@@ -1,17 +1,22 @@
 //! A session task's inbox: broker responses, live pushes and heads. It stays bounded however slow the device is: beyond
 //! a byte budget, pushes are dropped and only their head is kept, so that the session reads them later.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, OnceLock, atomic::AtomicBool},
+};
 
 use parking_lot::Mutex;
 use stentor_engine::{
+    access::sight::Sight,
     delivery::{HeadNews, PushRun},
     effect::Outcome,
     limits,
     session::server::{CursorKind, Moves},
 };
 use stentor_proto::{
-    Bytes,
+    Bytes, Message,
+    frame::PREFIX_BYTES,
     ids::{ConversationId, Seq, ShardId},
     internal, v1,
 };
@@ -29,7 +34,7 @@ use crate::{
 const MAX_DELAYED: usize = limits::SIGNALS_WAITING / 8;
 
 /// A live push of one conversation, encoded once for all sessions.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Push {
     /// The whole `Events` frame.
     pub(crate) frame: Bytes,
@@ -43,11 +48,26 @@ pub(crate) struct Push {
     pub(crate) before: Seq,
     /// The records, kept only when some are no messages: a reader may get just a part of them.
     pub(crate) records: Vec<Bytes>,
+    /// The push as outsiders get it whom it does not name, without and with erasures. The first such session makes it.
+    pub(crate) for_outsiders: [OnceLock<Screened>; 2],
     /// Of the messages in it that are traced; they end with it.
     pub(crate) _traced: Vec<Delivery>,
 }
 
+/// A push for all readers with one sight.
+#[derive(Debug)]
+pub(crate) struct Screened {
+    pub(crate) sight: Sight,
+    /// The frame and its cost in credit; `None` if each session must decide.
+    pub(crate) frame: Option<(Bytes, u64)>,
+}
+
 impl Push {
+    /// Its items, which share the memory of its frame.
+    pub(crate) fn items(&self) -> Vec<v1::Item> {
+        v1::Events::decode(self.frame.slice(PREFIX_BYTES..)).unwrap_or_default().items
+    }
+
     /// The frame for a device that takes so many bytes, and what it costs of its credit.
     pub(crate) fn for_device(&self, frame_bytes: usize) -> (&Bytes, u64) {
         match &self.short {
@@ -81,6 +101,8 @@ pub(crate) enum Purpose {
     CursorHeads { moves: Vec<(CursorKind, ConversationId, Seq)> },
     /// A page for a stream.
     Pull { stream: u32 },
+    /// A page of the events that this gateway has missed, for all its sessions.
+    Gap,
     /// Heads for streams that begin.
     Start { shard: ShardId, streams: Vec<u32> },
     /// The user's rights in a conversation, for which signals wait.
@@ -196,6 +218,8 @@ pub(crate) struct Inbox {
     caller: Option<Box<Caller>>,
     /// The tags of the rows that can revoke or suspend that caller.
     pub(crate) access_tags: Box<[u32]>,
+    /// The session has asked for the viewers of some live room.
+    pub(crate) watches_viewers: AtomicBool,
 }
 
 impl Inbox {
@@ -374,23 +398,9 @@ mod tests {
     const OTHER: Place = Place::new(0, 2);
 
     fn push(last: u64, bytes: usize) -> Arc<Push> {
-        let run = PushRun {
-            first: Seq(last),
-            last: Seq(last),
-            removals: Vec::new(),
-            access_changes: Vec::new(),
-            restricted: Vec::new(),
-        };
+        let run = PushRun { first: Seq(last), last: Seq(last), ..PushRun::default() };
         let (frame, before) = (vec![0; bytes].into(), Seq(last - 1));
-        Arc::new(Push {
-            frame,
-            credit_bytes: bytes as u64,
-            short: None,
-            run,
-            before,
-            records: Vec::new(),
-            _traced: Vec::new(),
-        })
+        Arc::new(Push { frame, credit_bytes: bytes as u64, run, before, ..Push::default() })
     }
 
     #[test]

@@ -129,7 +129,7 @@ metrics! {
 struct DeviceFrames([Counter; FRAMES.len()]);
 
 /// The kinds in the order of [`DeviceFrames`].
-const FRAMES: [&str; 12] = [
+const FRAMES: [&str; 14] = [
     "hello",
     "resume",
     "subscribe",
@@ -142,6 +142,8 @@ const FRAMES: [&str; 12] = [
     "send_run",
     "signal",
     "activity",
+    "watch_room",
+    "applaud",
 ];
 
 impl DeviceFrames {
@@ -188,6 +190,8 @@ impl Metrics {
             ClientFrame::SendRun(_) => 9,
             ClientFrame::Signal(_) => 10,
             ClientFrame::Activity(_) => 11,
+            ClientFrame::WatchRoom(_) => 12,
+            ClientFrame::Applaud(_) => 13,
         };
         self.device_frames.0[place].inc();
     }

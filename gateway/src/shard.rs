@@ -2,6 +2,7 @@
 //! watch its conversations. Every request is kept until the broker responds, it times out, or its caller has gone.
 
 mod admission;
+mod rooms;
 mod signals;
 mod split;
 mod ticket;
@@ -38,7 +39,7 @@ use stentor_telemetry::Traces;
 pub(crate) use self::ticket::Ticket;
 use crate::{
     fanout::{Fanout, Slot},
-    inbox::Reply,
+    inbox::{Purpose, Reply},
     link::Links,
     metrics::Metrics,
     sessions::Sessions,
@@ -71,6 +72,8 @@ pub(crate) struct Around<'a> {
     pub(crate) feed_hints: &'a stentor_api::FeedHints,
     pub(crate) placement: PlacementVersion,
     pub(crate) now_ms: u64,
+    /// The gateway's name.
+    pub(crate) name: &'a str,
     /// Longest `Events` message.
     pub(crate) frame_bytes: usize,
 }
@@ -101,6 +104,8 @@ pub(crate) struct Shard {
     divided: Vec<Ticket>,
     next_query: u64,
     fanout: Fanout,
+    /// The live rooms among the watched conversations, and those whose missed events are being read.
+    rooms: BTreeMap<Slot, rooms::Room>,
     relayed: signals::Relayed,
     /// The broker whose stream carries this shard now.
     attached: Option<BrokerId>,
@@ -146,6 +151,7 @@ impl Shard {
             divided: Vec::new(),
             next_query: first,
             fanout: Fanout::new(place),
+            rooms: BTreeMap::new(),
             relayed: Default::default(),
             attached: None,
             epoch: generation << 8,
@@ -184,7 +190,7 @@ impl Shard {
             Some(F::ReadMoved(moved)) => self.read_moved(moved, around),
             Some(F::FeedMoved(moved)) => around.feed_hints.moved(moved),
             Some(F::Beat(beat)) => self.beat(from, &beat, around),
-            Some(F::Head(hint)) => self.fanout.head(&hint, &around.sessions.read()),
+            Some(F::Head(hint)) => self.head(&hint, around),
             Some(F::Interest(state)) => self.interest_state(from, state, around),
             Some(F::Read(done)) => {
                 let result = done.result.map(|result| match result {
@@ -270,6 +276,7 @@ impl Shard {
                 self.register_again(around);
             }
         }
+        self.tick_rooms(around);
         self.flush(around);
     }
 
@@ -442,7 +449,11 @@ impl Shard {
                 query.permit.mark_served();
                 (self.queried_ms, self.query_window) = (around.now_ms, usize::MAX);
             }
+            let continues_gap = matches!(query.ticket.purpose, Purpose::Gap) && result.is_ok();
             query.ticket.answer(result);
+            if continues_gap {
+                self.continue_gap(&query.frame, around);
+            }
         }
         if !self.waiting.is_empty() {
             self.flush(around);

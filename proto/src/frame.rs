@@ -109,6 +109,8 @@ frames!(
         SendRun = 10,
         Signal = 128,
         Activity = 129,
+        WatchRoom = 130,
+        Applaud = 131,
     }
 );
 
@@ -135,6 +137,8 @@ frames!(
         ContactsChanged = 213,
         SignalRefused = 214,
         StreamsDelayed = 215,
+        Viewers = 216,
+        Skipped = 217,
     }
 );
 

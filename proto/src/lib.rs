@@ -24,6 +24,8 @@ pub mod inbox_queries;
 pub mod key_queries;
 #[cfg(feature = "server")]
 pub mod ledger_queries;
+#[cfg(feature = "server")]
+pub mod live_queries;
 pub mod method;
 #[cfg(feature = "server")]
 pub mod password_queries;

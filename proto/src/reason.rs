@@ -210,6 +210,8 @@ reasons! {
     AlreadyPaid = 321, "ALREADY_PAID", false, "the invoice is paid";
     CheckoutRefused = 322, "CHECKOUT_REFUSED", false, "the seller has refused the checkout, or has not answered";
     PaymentMismatch = 323, "PAYMENT_MISMATCH", false, "the callback does not match the payment's amount, currency or status";
+    RoomBusy = 800, "ROOM_BUSY", false, "the live room has used up its budget of events";
+    NotAPublicChannel = 801, "NOT_A_PUBLIC_CHANNEL", false, "only a public channel can be live";
 }
 
 impl Reason {

@@ -259,6 +259,7 @@ def operate(release: Release) -> Iterator[Step]:
     yield "erase a user without --for-app", partial(erase, release, app, "dan")
     for via in ("gateway", "grpc", "json"):
         yield f"a bench Job via {via}", partial(bench, release, f"send --conversations 8 --window 32 --via {via}")
+    yield "a live room as a bench Job", partial(bench, release, "live --viewers 100 --commenters 10 --guests")
     yield "enable search", lambda: release.upgrade({"search.enabled": True})
     yield "a day as a bench Job", partial(bench, release, "day --users 100")
 

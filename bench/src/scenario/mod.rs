@@ -9,6 +9,7 @@ pub mod fanout;
 pub mod history;
 pub mod idle;
 mod lane;
+pub mod live;
 pub mod mixed;
 pub mod presence;
 pub mod resume;

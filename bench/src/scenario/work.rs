@@ -10,6 +10,7 @@ use super::{
     fanout::{FanoutLoad, FanoutSettings},
     history::{HistoryLoad, HistorySettings},
     idle::{IdleLoad, IdleSettings},
+    live::{LiveLoad, LiveSettings},
     mixed::{MixedLoad, MixedSettings},
     presence::{PresenceLoad, PresenceSettings},
     resume::{ResumeLoad, ResumeSettings},
@@ -79,6 +80,13 @@ pub enum Work {
         /// Open or closed.
         pace: Pace,
     },
+    /// One room with many viewers.
+    Live {
+        /// Viewers and commenters.
+        load: LiveSettings,
+        /// Always open.
+        pace: Pace,
+    },
     /// A trickle over many conversations.
     Steady {
         /// Conversations and readers.
@@ -113,6 +121,8 @@ pub enum Prepared {
     Mixed(Box<MixedLoad>),
     /// Those who change, and those who watch them.
     Presence(PresenceLoad),
+    /// A room's viewers, commenters and moderator.
+    Live(Box<LiveLoad>),
     /// Writers, and readers with cursors.
     Steady(SteadyLoad),
 }
@@ -131,6 +141,7 @@ impl Work {
             Self::Day(_) => "day",
             Self::Mixed(_) => "mixed",
             Self::Presence { .. } => "presence",
+            Self::Live { .. } => "live",
             Self::Steady { .. } => "steady",
         }
     }
@@ -161,6 +172,7 @@ impl Work {
             | Self::Connect { pace, .. }
             | Self::History { pace, .. }
             | Self::Presence { pace, .. }
+            | Self::Live { pace, .. }
             | Self::Steady { pace, .. } => *pace,
             Self::Day(load) => Pace::Open { rate_per_s: load.rate_per_s },
             Self::Mixed(load) => Pace::Open { rate_per_s: load.rate_per_s },
@@ -201,6 +213,9 @@ impl Work {
             }
             Self::Mixed(load) => Prepared::Mixed(Box::new(MixedLoad::prepare(target, load, bodies(load.body)).await?)),
             Self::Presence { load, .. } => Prepared::Presence(PresenceLoad::prepare(target, load).await?),
+            Self::Live { load, .. } => {
+                Prepared::Live(Box::new(Box::pin(LiveLoad::prepare(target, load, bodies(load.body))).await?))
+            }
             Self::Steady { load, .. } => Prepared::Steady(SteadyLoad::prepare(target, load, bodies(load.body)).await?),
         })
     }
@@ -219,6 +234,7 @@ impl Load for Prepared {
             Self::Resume(load) => Box::pin(load.run(pace, stage)).await,
             Self::History(load) => Box::pin(load.run(pace, stage)).await,
             Self::Mixed(load) => Box::pin(load.run(pace, stage)).await,
+            Self::Live(load) => Box::pin(load.run(pace, stage)).await,
             Self::Steady(load) => Box::pin(load.run(pace, stage)).await,
             Self::Presence(load) => Box::pin(load.run(pace, stage)).await,
         }
@@ -236,6 +252,7 @@ impl Prepared {
             Self::History(load) => load.close().await,
             Self::Mixed(load) => load.close().await,
             Self::Presence(load) => load.close().await,
+            Self::Live(load) => load.close().await,
             Self::Steady(load) => load.close().await,
             Self::Day(load) => load.close().await,
             // Streams end with their run, and nobody stays connected.

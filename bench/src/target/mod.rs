@@ -104,6 +104,8 @@ pub struct Target {
     kid: String,
     private_key_pem: String,
     envelope: token::Envelope,
+    /// Devices use WebSocket instead of QUIC.
+    pub(crate) websocket: bool,
     /// Names users and conversations of this run, which must not meet those of another.
     pub(crate) run: String,
     /// Of this worker among those of the run.
@@ -137,6 +139,7 @@ impl Target {
             private_key_pem,
             envelope: token::Envelope::default(),
             run: format!("{:08x}", rand::random::<u32>()),
+            websocket: false,
             place: 0,
         })
     }
@@ -197,6 +200,17 @@ impl Target {
         format!("{what}-{}-{number}", self.run)
     }
 
+    /// A name that all workers of a run share.
+    pub fn shared_name(&self, what: &str) -> String {
+        format!("{what}-{}", self.run.split('-').next().unwrap_or_default())
+    }
+
+    /// The same cluster, for which tokens are those of guests.
+    pub(crate) fn for_guests(mut self) -> Self {
+        self.envelope.guest = true;
+        self
+    }
+
     /// A user of this run.
     pub fn user(&self, what: &str, number: usize) -> Result<UserId, BenchError> {
         UserId::new(self.named(what, number)).map_err(BenchError::cluster)
@@ -239,7 +253,8 @@ impl Target {
         let gateways = self.gateways();
         let gateway = gateways.get(number % gateways.len().max(1));
         let gateway = gateway.ok_or_else(|| BenchError::Cluster("the cluster has no gateway".into()))?;
-        Ok(Client::builder().gateway(gateway).quic_only().connect_timeout(CONNECT_WITHIN))
+        let scheme = if self.websocket { "wss://" } else { "" };
+        Ok(Client::builder().gateway(format!("{scheme}{gateway}")).quic_only().connect_timeout(CONNECT_WITHIN))
     }
 }
 

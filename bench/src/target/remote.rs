@@ -42,6 +42,7 @@ impl Remote {
             private_key_pem,
             envelope,
             run: format!("{:08x}", rand::random::<u32>()),
+            websocket: false,
             place: 0,
         })
     }

@@ -1,5 +1,5 @@
 //! Splits a scenario among workers, so that the shares add up exactly to the whole. A conversation and all its
-//! participants belong to one worker, which counts its messages and times them on one clock.
+//! participants belong to one worker, which counts its messages and times them on one clock. Only `live` shares its room.
 
 use crate::{
     BenchError,
@@ -87,6 +87,12 @@ impl Share {
                 load.sessions = self.at_least_one(load.sessions, "sessions")?;
             }
             Work::Presence { load, .. } => load.pairs = self.at_least_one(load.pairs, "pairs of users")?,
+            Work::Live { load, .. } => {
+                load.viewers = self.at_least_one(load.viewers, "viewers")?;
+                if load.commenters > 0 {
+                    load.commenters = self.at_least_one(load.commenters, "commenters")?;
+                }
+            }
             Work::Steady { load, .. } => {
                 load.conversations = self.conversations(load.conversations)?;
                 load.readers = self.at_least_one(load.readers, "readers")?;
@@ -163,6 +169,7 @@ mod tests {
                 Work::Mixed(load) => (load.conversations, load.users),
                 Work::Day(load) => (load.users, 0),
                 Work::Presence { load, .. } => (load.pairs, 0),
+                Work::Live { load, .. } => (load.viewers, load.commenters),
                 Work::Steady { load, .. } => (load.conversations, load.readers),
             };
             let fanout = FanoutSettings { conversations, stuck: 7, ..FanoutSettings::default() };

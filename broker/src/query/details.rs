@@ -32,6 +32,9 @@ impl Query for ShowRequest {
             Some(read) => unread::add(cx, of, (&cx.lookup.user, Seq(read)), &mut shown).await?,
             None => permissions::add(cx.hosted, of, cx.now, &mut shown).await?,
         }
+        if shown.permissions.as_ref().is_some_and(|permissions| permissions.live()) {
+            super::live::add(cx, of, &mut shown).await?;
+        }
         Ok(shown)
     }
 }

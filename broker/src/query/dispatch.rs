@@ -39,8 +39,9 @@ pub(crate) async fn page(hosted: &HostedShard, read: &Read, at: Circumstances) -
     let admin = read.admin && !read.upto_removal;
     let visitor = Visitor { app: &read.app, user: &read.user, admin, audience: read.audience(), now: at.now };
     let mut reader = visitor.open(hosted, &request.conversation).await?;
-    // Own reactions, votes and read positions belong to participants.
-    let (outsider, user) = if reader.view.is_outsider() { (true, "") } else { (false, read.user.as_str()) };
+    // Own reactions, votes and read positions belong to participants, and to the viewers of a live room.
+    let outsider = reader.view.is_outsider();
+    let user = if outsider { super::live::viewer_name(hosted, &reader, visitor).await? } else { read.user.as_str() };
     if request.held && admin {
         reader.held = hosted.reader.row(&reader.entity.hold()).await?.is_some();
     }

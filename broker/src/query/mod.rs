@@ -26,6 +26,7 @@ mod invitations;
 mod keys;
 mod ledgers;
 mod lists;
+pub(crate) mod live;
 mod names;
 mod paging;
 mod participants;
@@ -117,6 +118,7 @@ public_queries! {
     stentor_proto::ledger_queries::Named,
     stentor_proto::ledger_queries::Records,
     stentor_proto::ledger_queries::Reports,
+    stentor_proto::live_queries::Report,
     stentor_proto::method::gateways::RedeemSignInCode,
     stentor_proto::key_queries::Encrypted,
     stentor_proto::key_queries::Holders,

@@ -140,6 +140,7 @@ impl Query for ListPublicRequest {
                 participants: head.participants,
                 title: details.title.unwrap_or_default(),
                 picture: details.picture.unwrap_or_default(),
+                live: stentor_engine::conversation::live::is_live(access.as_ref()),
             });
         }
         Ok(ListPublicResponse { conversations, next, partial: false })

@@ -14,6 +14,7 @@ use hashbrown::HashMap;
 use parking_lot::Mutex;
 use stentor_engine::{
     effect::{Applied, Effect},
+    live::viewers::Totals,
     task::TaskKind,
 };
 use stentor_proto::ids::ShardId;
@@ -36,6 +37,8 @@ pub(crate) struct ShardEffects {
     pub(crate) proposed_split: AtomicU16,
     pub(crate) interest: ShardInterest,
     pub(crate) feeds: ShardFeeds,
+    /// What gateways have reported of the shard's live rooms.
+    pub(crate) viewers: Mutex<Totals>,
     /// Wakes the shard's task runner.
     pub(crate) tasks: Notify,
     /// Since when the oldest task of each kind has waited, for metrics.
@@ -50,6 +53,7 @@ impl ShardEffects {
             proposed_split: AtomicU16::new(u16::MAX),
             interest,
             feeds: ShardFeeds::new(shard),
+            viewers: Mutex::default(),
             tasks: Notify::new(),
             oldest_task_ms: Mutex::default(),
         })

@@ -49,7 +49,7 @@ use crate::{
         uploads::Upload,
     },
     query::{
-        dispatch, feed,
+        dispatch, feed, live,
         reader::{self, NotRead},
     },
     replica::{
@@ -420,12 +420,14 @@ async fn registered(node: Arc<Node>, stream: Arc<Attached>, interest: Interest, 
     let Interest { id, app, conversation, user, .. } = interest;
     let Begun { hosted, term, generation } = begun;
     let topic = topic(&app, &conversation, &user);
-    let head =
-        if user.is_empty() { head(&hosted, &app, &conversation).await } else { user_head(&hosted, &app, &user).await };
+    let head = match user.is_empty() {
+        true => head(&hosted, &app, &conversation).await,
+        false => user_head(&hosted, &app, &user).await.map(|head| (head, false)),
+    };
     let leads = hosted.effects.leading() == term && !stream.queue.is_closed();
     let result = match head {
         _ if !hosted.slots().contains(&topic.slot()) => Err(Reason::WrongShard.into()),
-        Ok(head) if leads => Ok(Registered { head, term }),
+        Ok((head, is_live_room)) if leads => Ok(Registered { head, term, is_live_room }),
         Ok(_) => Err(NotRead::NotLeader { leader: hosted.leadership().elsewhere(), retry_here: false }),
         Err(error) => Err(error),
     };
@@ -447,10 +449,13 @@ fn interest_state(meta: &Meta, id: u64, result: Result<Registered, NotRead>) -> 
     Out::Interest(InterestState { id, result: Some(result) })
 }
 
-async fn head(hosted: &HostedShard, app: &str, conversation: &str) -> Result<u64, NotRead> {
+async fn head(hosted: &HostedShard, app: &str, conversation: &str) -> Result<(u64, bool), NotRead> {
     reader::may_answer(hosted, false).await?;
-    match hosted.reader.row(&Entity::conversation(app, conversation).head()).await? {
-        Some(Row::Conversation(row)) => Ok(access::View::admin(*row).head().0),
+    let entity = Entity::conversation(app, conversation);
+    match hosted.reader.row(&entity.head()).await? {
+        Some(Row::Conversation(row)) => {
+            Ok((access::View::admin(*row).head().0, live::is_live_room(hosted, &entity, &row).await?))
+        }
         _ => Err(Reason::UnknownConversation.into()),
     }
 }

@@ -156,6 +156,12 @@ pub fn permissions(told: &Permissions) -> Value {
     if let Some(is_public) = told.public {
         value["public"] = json!(is_public);
     }
+    if let Some(is_live) = told.live {
+        value["live"] = json!(is_live);
+    }
+    if told.live_events_per_s > 0 {
+        value["live_events_per_s"] = json!(told.live_events_per_s);
+    }
     if let Some(seconds) = told.slow_mode_s {
         value["slow_mode_s"] = json!(seconds);
     }

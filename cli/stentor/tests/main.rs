@@ -34,6 +34,7 @@ mod for_app;
 mod handover;
 mod kubernetes;
 mod limits;
+mod live;
 mod message;
 mod node;
 mod offline;

@@ -73,6 +73,8 @@ fn change(needed: &NeededArgs) -> Permissions {
         delete_messages: role(needed.delete_messages),
         slow_mode_s: None,
         public: needed.public,
+        live: needed.live,
+        live_events_per_s: needed.live_events_per_s.unwrap_or(0),
     }
 }
 

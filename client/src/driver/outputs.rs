@@ -5,15 +5,12 @@ use stentor_proto::v1;
 use tokio::time::Instant;
 
 use super::{Driver, End};
+#[cfg(feature = "store")]
+use crate::store::pump::{Raw, Tap};
 use crate::{
     AppId, ClientError, ConversationId, DeviceId, Identity, Incoming, Reason, Seq, StoreError, UserId,
     released::list,
-    shared::{Reply, SendTicket},
-};
-#[cfg(feature = "store")]
-use crate::{
-    shared::RequestTicket,
-    store::pump::{Raw, Tap},
+    shared::{Reply, RequestTicket, SendTicket},
 };
 
 impl Driver {
@@ -23,62 +20,7 @@ impl Driver {
         while let Some(output) = self.session.poll() {
             #[cfg(feature = "store")]
             let Some(output) = self.divert(output) else { continue };
-            match output {
-                Output::Step { conversation, step, credit_bytes } => {
-                    let item = match step {
-                        Step::Event(event) => Incoming::Event { conversation, event: event.into() },
-                        Step::Hidden(hidden) => Incoming::Hidden { conversation, hidden: hidden.into() },
-                    };
-                    self.batch.push((item, credit_bytes));
-                }
-                Output::Answered { ticket, answer } => {
-                    self.answered += 1;
-                    *self.shared.retry_reason.lock() = None;
-                    if self.store.sync_interval().is_some() && !self.counted.contains(&ticket.conversation) {
-                        self.counted.insert(ticket.conversation.clone());
-                    }
-                    ticket.decide(answer);
-                }
-                Output::Response { ticket, result } => drop(ticket.send(Reply::Answer(result))),
-                Output::Lost { ticket, maybe_done } => drop(ticket.send(Reply::Lost { maybe_done })),
-                Output::Abandoned { ticket, maybe_accepted } => self.abandon(ticket, maybe_accepted),
-                Output::Gateways(others) => self.dialer.learn(others),
-                Output::GoAway => self.look_elsewhere(),
-                Output::Leave => end = Some(End::Leave("the gateway is going away")),
-                Output::Final(refusal) if self.needs_new_token(&refusal) => end = Some(End::Lost(refusal.reason)),
-                Output::Final(refusal) => end = Some(End::Final(refusal.into())),
-                Output::Welcome(welcome) => {
-                    self.shared.retries.set_server_time(welcome.server_ms);
-                    self.notify(Incoming::Connected { gateway: welcome.gateway.clone() });
-                    self.welcomed = Some(welcome);
-                }
-                Output::State { conversation, head, delivered, read } => {
-                    self.notify(Incoming::State { conversation, head, delivered, read });
-                }
-                Output::UpToDate => self.notify(Incoming::UpToDate),
-                Output::Delayed(delayed) => self.notify(streams_delayed(&delayed)),
-                Output::Presence(users) => self.notify(Incoming::Presence { users: list(users) }),
-                Output::PresenceEnded(refusal) => self.notify(Incoming::PresenceEnded { refusal: refusal.into() }),
-                Output::Contacts(_) => {}
-                Output::Profiles(users) => self.notify(Incoming::ProfilesChanged { users }),
-                Output::Ended { conversation, refusal } => {
-                    self.notify(Incoming::Ended { conversation, refusal: refusal.into() });
-                }
-                Output::CursorsMoved(moved) => self.notify(cursors_moved(moved)),
-                Output::Received { conversation, positions } => {
-                    self.notify(Incoming::Received { conversation, positions: list(positions) });
-                }
-                Output::ViewChanged { conversation, view } => {
-                    self.notify(Incoming::ViewChanged { conversation, view: view.into() });
-                }
-                Output::Expired { conversation, first } => self.notify(Incoming::Expired { conversation, first }),
-                Output::Signaled { conversation, signaled } => {
-                    self.notify(crate::signals::incoming(conversation, signaled));
-                }
-                Output::SignalRefused { conversation, id, refusal } => {
-                    self.notify(Incoming::SignalRefused { conversation, id, refusal: refusal.into() });
-                }
-            }
+            end = self.output(output).or(end);
         }
         if let Some(refusal) = self.session.take_retry_reason() {
             *self.shared.retry_reason.lock() = Some(refusal.into());
@@ -88,6 +30,73 @@ impl Driver {
             self.deliver();
         }
         end
+    }
+
+    fn output(&mut self, output: Output<SendTicket, RequestTicket>) -> Option<End> {
+        match output {
+            Output::Step { conversation, step, credit_bytes } => {
+                let item = match step {
+                    Step::Event(event) => Incoming::Event { conversation, event: event.into() },
+                    Step::Hidden(hidden) => Incoming::Hidden { conversation, hidden: hidden.into() },
+                };
+                self.batch.push((item, credit_bytes));
+            }
+            Output::Viewed { conversation, step, credit_bytes } => {
+                self.batch.push((crate::live::viewed(conversation, step), credit_bytes));
+            }
+            Output::Skipped { conversation, upto } => self.batch.push((Incoming::Skipped { conversation, upto }, 0)),
+            Output::Viewers { conversation, count, applause } => {
+                self.batch.push((Incoming::Viewers { conversation, count, applause }, 0));
+            }
+            Output::Answered { ticket, answer } => {
+                self.answered += 1;
+                *self.shared.retry_reason.lock() = None;
+                if self.store.sync_interval().is_some() && !self.counted.contains(&ticket.conversation) {
+                    self.counted.insert(ticket.conversation.clone());
+                }
+                ticket.decide(answer);
+            }
+            Output::Response { ticket, result } => drop(ticket.send(Reply::Answer(result))),
+            Output::Lost { ticket, maybe_done } => drop(ticket.send(Reply::Lost { maybe_done })),
+            Output::Abandoned { ticket, maybe_accepted } => self.abandon(ticket, maybe_accepted),
+            Output::Gateways(others) => self.dialer.learn(others),
+            Output::GoAway => self.look_elsewhere(),
+            Output::Leave => return Some(End::Leave("the gateway is going away")),
+            Output::Final(refusal) if self.needs_new_token(&refusal) => return Some(End::Lost(refusal.reason)),
+            Output::Final(refusal) => return Some(End::Final(refusal.into())),
+            Output::Welcome(welcome) => {
+                self.shared.retries.set_server_time(welcome.server_ms);
+                self.notify(Incoming::Connected { gateway: welcome.gateway.clone() });
+                self.welcomed = Some(welcome);
+            }
+            Output::State { conversation, head, delivered, read } => {
+                self.notify(Incoming::State { conversation, head, delivered, read });
+            }
+            Output::UpToDate => self.notify(Incoming::UpToDate),
+            Output::Delayed(delayed) => self.notify(streams_delayed(&delayed)),
+            Output::Presence(users) => self.notify(Incoming::Presence { users: list(users) }),
+            Output::PresenceEnded(refusal) => self.notify(Incoming::PresenceEnded { refusal: refusal.into() }),
+            Output::Contacts(_) => {}
+            Output::Profiles(users) => self.notify(Incoming::ProfilesChanged { users }),
+            Output::Ended { conversation, refusal } => {
+                self.notify(Incoming::Ended { conversation, refusal: refusal.into() });
+            }
+            Output::CursorsMoved(moved) => self.notify(cursors_moved(moved)),
+            Output::Received { conversation, positions } => {
+                self.notify(Incoming::Received { conversation, positions: list(positions) });
+            }
+            Output::ViewChanged { conversation, view } => {
+                self.notify(Incoming::ViewChanged { conversation, view: view.into() });
+            }
+            Output::Expired { conversation, first } => self.notify(Incoming::Expired { conversation, first }),
+            Output::Signaled { conversation, signaled } => {
+                self.notify(crate::signals::incoming(conversation, signaled));
+            }
+            Output::SignalRefused { conversation, id, refusal } => {
+                self.notify(Incoming::SignalRefused { conversation, id, refusal: refusal.into() });
+            }
+        }
+        None
     }
 
     pub(super) fn deliver(&mut self) {

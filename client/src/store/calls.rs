@@ -111,7 +111,9 @@ impl Read {
             // Content under a legal hold is deleted content.
             Self::History(it) if it.held => Ok(()),
             Self::History(it) => {
-                let Some(page) = response_of::<messages::History>(result) else { return Ok(()) };
+                let Some(page) = response_of::<messages::History>(result).filter(|page| !page.outsider) else {
+                    return Ok(());
+                };
                 Log::new(tx, scope, &it.conversation).save_page(&page, it.with_deleted && it.with_erasures)
             }
             Self::Inbox(_) => {
@@ -121,6 +123,8 @@ impl Read {
                 save_list(tx, scope, response_of::<conversations::List>(result).unwrap_or_default().conversations)
             }
             Self::Show(it) => response_of::<conversations::Show>(result)
+                // No stream keeps an outsider's copies current.
+                .filter(|shown| shown.role() != v1::Role::Unspecified || shown.since_seq == 0)
                 .map_or(Ok(()), |shown| Log::new(tx, scope, &it.conversation).save_shown(shown)),
             Self::Unread => Ok(()),
             Self::Profiles(_) => {

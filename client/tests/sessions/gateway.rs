@@ -196,6 +196,8 @@ impl Peer {
                 ClientFrame::MoveCursors(_)
                 | ClientFrame::Credit(_)
                 | ClientFrame::Ping(_)
+                | ClientFrame::WatchRoom(_)
+                | ClientFrame::Applaud(_)
                 | ClientFrame::Activity(_) => {}
                 frame => return frame,
             }

@@ -45,6 +45,12 @@ pub struct TimelineState {
     pub upto: i64,
     /// Why the events are missing or stale, such as `NOT_STORED`. The timeline tries again by itself.
     pub failure: Option<Failure>,
+    /// Of a live room: about how many connections follow it.
+    #[uniffi(default = 0)]
+    pub viewers: i64,
+    /// Of a live room: the applause since it was opened, by the number of the reaction.
+    #[uniffi(default = [])]
+    pub applause: Vec<i64>,
 }
 
 #[derive(Debug, Clone, Copy, uniffi::Enum)]
@@ -62,6 +68,7 @@ struct Window {
     timeline: sdk::Timeline,
     incoming: broadcast::Receiver<Arc<Incoming>>,
     is_at_end: watch::Receiver<bool>,
+    is_live_room: bool,
     loaded: bool,
     failure: Option<Failure>,
 }
@@ -112,6 +119,8 @@ impl Window {
             || Arc::new(Incoming::ViewChanged { conversation: self.conversation.clone(), view: <_>::default() });
         let incoming = incoming.unwrap_or_else(stale);
         self.timeline.set_follows(*self.is_at_end.borrow());
+        // The next read fails with the cause.
+        self.loaded &= !matches!(&*incoming, Incoming::Ended { conversation, .. } if self.is_live_room && *conversation == self.conversation);
         self.timeline.apply(&incoming) || self.failure.is_some() && matches!(*incoming, Incoming::Connected { .. })
     }
 
@@ -135,6 +144,8 @@ impl Window {
             has_newer: self.timeline.has_newer(),
             upto: signed(self.timeline.upto().0),
             failure: self.failure.clone(),
+            viewers: self.timeline.viewers().into(),
+            applause: self.timeline.applause().iter().copied().map(signed).collect(),
         }
     }
 }
@@ -243,17 +254,44 @@ pub struct NativeTimeline {
 #[uniffi::export]
 impl NativeClient {
     pub fn timeline(&self, conversation: String, thread: Option<i64>) -> Result<Arc<NativeTimeline>> {
-        let (core, conversation) = (Arc::clone(self.core()), conversation_id(&conversation)?);
-        core.check_open()?;
+        let conversation = conversation_id(&conversation)?;
+        self.core().check_open()?;
         let (thread, mut options) = (thread.map(seq).transpose()?, TimelineOptions::default());
         options.thread = thread;
+        let timeline = self.core().client.timeline(&conversation, options);
+        self.start_timeline(conversation, thread, timeline, false)
+    }
+
+    pub async fn live_room(&self, conversation: String) -> Result<Arc<NativeTimeline>> {
+        let conversation = conversation_id(&conversation)?;
+        let id = conversation.clone();
+        let timeline = self.run(|client| async move { Ok(client.live_room(&id, <_>::default()).await?) }).await?;
+        self.start_timeline(conversation, None, timeline, true)
+    }
+
+    pub async fn applaud(&self, conversation: String, reaction: i32) -> Result<()> {
+        let conversation = conversation_id(&conversation)?;
+        self.run(|client| async move { Ok(client.applaud(&conversation, reaction.cast_unsigned()).await?) }).await
+    }
+}
+
+impl NativeClient {
+    fn start_timeline(
+        &self,
+        conversation: ConversationId,
+        thread: Option<Seq>,
+        timeline: sdk::Timeline,
+        is_live_room: bool,
+    ) -> Result<Arc<NativeTimeline>> {
+        let core = Arc::clone(self.core());
         let ((requests, requested), (states, window)) = (mpsc::channel(1), watch::channel(TimelineState::default()));
         let is_at_end = watch::Sender::new(true);
         let owner = Window {
             conversation: conversation.clone(),
-            timeline: core.client.timeline(&conversation, options),
+            timeline,
             incoming: core.timelines.subscribe(),
             is_at_end: is_at_end.subscribe(),
+            is_live_room,
             loaded: false,
             failure: None,
         };

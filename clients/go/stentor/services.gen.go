@@ -310,9 +310,9 @@ func (s ConversationsService) Explain(ctx context.Context, request *stentorv1.Ex
 type MessagesService struct{ client *Client }
 
 // Send calls Messages/Send. Sends a message. (The request type is fully qualified because protoc would resolve `Send`
-// to this method.) Refused with PERMISSION_DENIED (a role below the send permission), MUTED, SLOW_MODE, EMPTY_BODY,
-// BODY_TOO_LARGE, BAD_CONTENT_TYPE, or MALFORMED (both `text` and `body` are set). These refusals consume the send
-// number.
+// to this method.) Refused with PERMISSION_DENIED (a role below the send permission), MUTED, SLOW_MODE, ROOM_BUSY,
+// EMPTY_BODY, BODY_TOO_LARGE, BAD_CONTENT_TYPE, or MALFORMED (both `text` and `body` are set). These refusals consume
+// the send number.
 func (s MessagesService) Send(ctx context.Context, request *stentorv1.Send) (*stentorv1.Sent, error) {
 	return call(ctx, s.client, "/stentor.v1.Messages/Send", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.Sent))
 }

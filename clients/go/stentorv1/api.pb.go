@@ -6,7 +6,8 @@
 // - invalid_argument, 400: EMPTY_BODY BAD_CONTENT_TYPE BAD_KIND BAD_ID MALFORMED BAD_REACTION FIRST_TRY_IN_FUTURE
 //   BAD_VOTE BAD_DETAILS BAD_TIME BAD_ENTITY BAD_PROFILE BAD_AVATAR BAD_FIELDS FILE_TYPE_DENIED FILE_REJECTED
 //   ADDRESS_DENIED BAD_PUSH_TOKEN BAD_CARD
-// - failed_precondition, 400: LAST_OWNER DIRECT_IS_FIXED POLL_ENDED DEDUP_WINDOW_PASSED WRONG_VERSION WRONG_EPOCH
+// - failed_precondition, 400: NOT_A_PUBLIC_CHANNEL
+//   LAST_OWNER DIRECT_IS_FIXED POLL_ENDED DEDUP_WINDOW_PASSED WRONG_VERSION WRONG_EPOCH
 //   LEGAL_HOLD SESSION_SUPERSEDED UNSUPPORTED_VERSION UNEXPECTED_FRAME WRONG_CLUSTER BROKER_IN_USE TOO_FEW_BROKERS
 //   MOVE_UNDER_WAY WRONG_ROLE LINK_ENDED RECIPIENT_ERASED NO_OPERATOR DEVICE_SIGNED_OUT POLL_HAS_VOTES POLL_CHANGED
 //   CANCELLED_BY_MODERATOR MESSAGE_REQUEST_PENDING FILE_INCOMPLETE REPORT_RESOLVED HOOK_FAILED
@@ -31,7 +32,7 @@
 //   TOO_MANY_BLOCKS TOO_MANY_SAVED DISK_FULL TOO_MANY_SUSPENSIONS TOO_MANY_CONNECTIONS STORAGE_QUOTA TOO_MANY_DELETED
 //   TOO_MANY_CONTACTS TOO_MANY_INVITATIONS FILE_TOO_LARGE TOO_MANY_UPLOADS
 //   TOO_MANY_SIGN_OUTS TOO_MANY_GROUPS TOO_MANY_REPORTS CALL_FULL ARCHIVE_FULL TOO_MANY_BOTS INBOX_FULL
-//   TOO_MANY_PASSWORDS
+//   TOO_MANY_PASSWORDS ROOM_BUSY
 // - internal, 500: INTERNAL
 // - data_loss, 500: DAMAGED
 // - unimplemented, 501: NOT_BUILT NO_FILE_STORE NO_SEARCH_INDEX
@@ -12382,6 +12383,7 @@ type PublicConversation struct {
 	Participants  uint32                 `protobuf:"varint,3,opt,name=participants,proto3" json:"participants,omitempty"`
 	Title         string                 `protobuf:"bytes,4,opt,name=title,proto3" json:"title,omitempty"`
 	Picture       string                 `protobuf:"bytes,5,opt,name=picture,proto3" json:"picture,omitempty"`
+	Live          bool                   `protobuf:"varint,800,opt,name=live,proto3" json:"live,omitempty"` // a live room, which users watch and comment in without joining
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12449,6 +12451,13 @@ func (x *PublicConversation) GetPicture() string {
 		return x.Picture
 	}
 	return ""
+}
+
+func (x *PublicConversation) GetLive() bool {
+	if x != nil {
+		return x.Live
+	}
+	return false
 }
 
 // The directory has the users who have a profile or have signed in, except suspended ones. Refused with DIRECTORY_OFF,
@@ -28609,13 +28618,14 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x12ListPublicResponse\x12D\n" +
 	"\rconversations\x18\x01 \x03(\v2\x1e.stentor.v1.PublicConversationR\rconversations\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\tR\x04next\x12\x19\n" +
-	"\apartial\x18\x9e\x05 \x01(\bR\apartial\"\xbe\x01\n" +
+	"\apartial\x18\x9e\x05 \x01(\bR\apartial\"\xd3\x01\n" +
 	"\x12PublicConversation\x12\"\n" +
 	"\fconversation\x18\x01 \x01(\tR\fconversation\x120\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1c.stentor.v1.ConversationKindR\x04kind\x12\"\n" +
 	"\fparticipants\x18\x03 \x01(\rR\fparticipants\x12\x14\n" +
 	"\x05title\x18\x04 \x01(\tR\x05title\x12\x18\n" +
-	"\apicture\x18\x05 \x01(\tR\apicture\"|\n" +
+	"\apicture\x18\x05 \x01(\tR\apicture\x12\x13\n" +
+	"\x04live\x18\xa0\x06 \x01(\bR\x04live\"|\n" +
 	"\x12SearchUsersRequest\x12\x14\n" +
 	"\x05query\x18\x01 \x01(\tR\x05query\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +

@@ -439,7 +439,7 @@ func (x *Unsubscribe) GetConversation() string {
 	return ""
 }
 
-// Refused with PERMISSION_DENIED (a role below the send permission), MUTED, SLOW_MODE, EMPTY_BODY, BODY_TOO_LARGE,
+// Refused with PERMISSION_DENIED (a role below the send permission), MUTED, SLOW_MODE, ROOM_BUSY, EMPTY_BODY, BODY_TOO_LARGE,
 // BAD_CONTENT_TYPE, or MALFORMED (both `text` and `body` are set). These refusals consume the send number.
 type Send struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
@@ -1033,6 +1033,121 @@ func (x *Activity) GetAway() bool {
 	return false
 }
 
+// Starts or stops the Viewers frames of a live room, for this connection. It can ask for those of 16 rooms; a further one
+// replaces the oldest.
+type WatchRoom struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
+	Stop          bool                   `protobuf:"varint,2,opt,name=stop,proto3" json:"stop,omitempty"`
+	Skips         bool                   `protobuf:"varint,3,opt,name=skips,proto3" json:"skips,omitempty"` // an outsider's stream that is more than 200 events behind gets Skipped instead of them
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WatchRoom) Reset() {
+	*x = WatchRoom{}
+	mi := &file_stentor_v1_client_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WatchRoom) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WatchRoom) ProtoMessage() {}
+
+func (x *WatchRoom) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_client_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WatchRoom.ProtoReflect.Descriptor instead.
+func (*WatchRoom) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *WatchRoom) GetConversation() string {
+	if x != nil {
+		return x.Conversation
+	}
+	return ""
+}
+
+func (x *WatchRoom) GetStop() bool {
+	if x != nil {
+		return x.Stop
+	}
+	return false
+}
+
+func (x *WatchRoom) GetSkips() bool {
+	if x != nil {
+		return x.Skips
+	}
+	return false
+}
+
+// Adds one to a counter of applause in a live room that the connection follows. It has no response, and can be lost.
+type Applaud struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
+	Reaction      uint32                 `protobuf:"varint,2,opt,name=reaction,proto3" json:"reaction,omitempty"` // below 16; the application chooses a picture for each number
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Applaud) Reset() {
+	*x = Applaud{}
+	mi := &file_stentor_v1_client_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Applaud) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Applaud) ProtoMessage() {}
+
+func (x *Applaud) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_client_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Applaud.ProtoReflect.Descriptor instead.
+func (*Applaud) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Applaud) GetConversation() string {
+	if x != nil {
+		return x.Conversation
+	}
+	return ""
+}
+
+func (x *Applaud) GetReaction() uint32 {
+	if x != nil {
+		return x.Reaction
+	}
+	return 0
+}
+
 type Ping struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Token         uint64                 `protobuf:"varint,1,opt,name=token,proto3" json:"token,omitempty"`
@@ -1042,7 +1157,7 @@ type Ping struct {
 
 func (x *Ping) Reset() {
 	*x = Ping{}
-	mi := &file_stentor_v1_client_proto_msgTypes[12]
+	mi := &file_stentor_v1_client_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1054,7 +1169,7 @@ func (x *Ping) String() string {
 func (*Ping) ProtoMessage() {}
 
 func (x *Ping) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[12]
+	mi := &file_stentor_v1_client_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1067,7 +1182,7 @@ func (x *Ping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ping.ProtoReflect.Descriptor instead.
 func (*Ping) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{12}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Ping) GetToken() uint64 {
@@ -1130,7 +1245,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_stentor_v1_client_proto_msgTypes[13]
+	mi := &file_stentor_v1_client_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1142,7 +1257,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[13]
+	mi := &file_stentor_v1_client_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1155,7 +1270,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{13}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Request) GetId() uint64 {
@@ -1790,7 +1905,7 @@ type Rpc struct {
 
 func (x *Rpc) Reset() {
 	*x = Rpc{}
-	mi := &file_stentor_v1_client_proto_msgTypes[14]
+	mi := &file_stentor_v1_client_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1802,7 +1917,7 @@ func (x *Rpc) String() string {
 func (*Rpc) ProtoMessage() {}
 
 func (x *Rpc) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[14]
+	mi := &file_stentor_v1_client_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1815,7 +1930,7 @@ func (x *Rpc) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rpc.ProtoReflect.Descriptor instead.
 func (*Rpc) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{14}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Rpc) GetMethod() string {
@@ -1848,7 +1963,7 @@ type GetPresenceRequest struct {
 
 func (x *GetPresenceRequest) Reset() {
 	*x = GetPresenceRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[15]
+	mi := &file_stentor_v1_client_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1860,7 +1975,7 @@ func (x *GetPresenceRequest) String() string {
 func (*GetPresenceRequest) ProtoMessage() {}
 
 func (x *GetPresenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[15]
+	mi := &file_stentor_v1_client_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1873,7 +1988,7 @@ func (x *GetPresenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPresenceRequest.ProtoReflect.Descriptor instead.
 func (*GetPresenceRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{15}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *GetPresenceRequest) GetConversations() []string {
@@ -1914,7 +2029,7 @@ type GetPresenceResponse struct {
 
 func (x *GetPresenceResponse) Reset() {
 	*x = GetPresenceResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[16]
+	mi := &file_stentor_v1_client_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1926,7 +2041,7 @@ func (x *GetPresenceResponse) String() string {
 func (*GetPresenceResponse) ProtoMessage() {}
 
 func (x *GetPresenceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[16]
+	mi := &file_stentor_v1_client_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1939,7 +2054,7 @@ func (x *GetPresenceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPresenceResponse.ProtoReflect.Descriptor instead.
 func (*GetPresenceResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{16}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *GetPresenceResponse) GetUsers() []*UserPresence {
@@ -1968,7 +2083,7 @@ type UserPresence struct {
 
 func (x *UserPresence) Reset() {
 	*x = UserPresence{}
-	mi := &file_stentor_v1_client_proto_msgTypes[17]
+	mi := &file_stentor_v1_client_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1980,7 +2095,7 @@ func (x *UserPresence) String() string {
 func (*UserPresence) ProtoMessage() {}
 
 func (x *UserPresence) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[17]
+	mi := &file_stentor_v1_client_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1993,7 +2108,7 @@ func (x *UserPresence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserPresence.ProtoReflect.Descriptor instead.
 func (*UserPresence) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{17}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *UserPresence) GetUser() string {
@@ -2038,7 +2153,7 @@ type SetPresenceRequest struct {
 
 func (x *SetPresenceRequest) Reset() {
 	*x = SetPresenceRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[18]
+	mi := &file_stentor_v1_client_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2050,7 +2165,7 @@ func (x *SetPresenceRequest) String() string {
 func (*SetPresenceRequest) ProtoMessage() {}
 
 func (x *SetPresenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[18]
+	mi := &file_stentor_v1_client_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2063,7 +2178,7 @@ func (x *SetPresenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPresenceRequest.ProtoReflect.Descriptor instead.
 func (*SetPresenceRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{18}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SetPresenceRequest) GetState() PresenceState {
@@ -2109,7 +2224,7 @@ type SetPresenceResponse struct {
 
 func (x *SetPresenceResponse) Reset() {
 	*x = SetPresenceResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[19]
+	mi := &file_stentor_v1_client_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2121,7 +2236,7 @@ func (x *SetPresenceResponse) String() string {
 func (*SetPresenceResponse) ProtoMessage() {}
 
 func (x *SetPresenceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[19]
+	mi := &file_stentor_v1_client_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2134,7 +2249,7 @@ func (x *SetPresenceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPresenceResponse.ProtoReflect.Descriptor instead.
 func (*SetPresenceResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{19}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{21}
 }
 
 // Refused with MALFORMED if both `after_seq` and `before_seq` are set, and with ADMIN_ONLY (see `held`).
@@ -2160,7 +2275,7 @@ type HistoryRequest struct {
 
 func (x *HistoryRequest) Reset() {
 	*x = HistoryRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[20]
+	mi := &file_stentor_v1_client_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2172,7 +2287,7 @@ func (x *HistoryRequest) String() string {
 func (*HistoryRequest) ProtoMessage() {}
 
 func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[20]
+	mi := &file_stentor_v1_client_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2185,7 +2300,7 @@ func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryRequest.ProtoReflect.Descriptor instead.
 func (*HistoryRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{20}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *HistoryRequest) GetConversation() string {
@@ -2306,7 +2421,7 @@ type CreateRequest struct {
 
 func (x *CreateRequest) Reset() {
 	*x = CreateRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[21]
+	mi := &file_stentor_v1_client_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2318,7 +2433,7 @@ func (x *CreateRequest) String() string {
 func (*CreateRequest) ProtoMessage() {}
 
 func (x *CreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[21]
+	mi := &file_stentor_v1_client_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2331,7 +2446,7 @@ func (x *CreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateRequest.ProtoReflect.Descriptor instead.
 func (*CreateRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{21}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CreateRequest) GetConversation() string {
@@ -2434,7 +2549,7 @@ type ParticipantRequest struct {
 
 func (x *ParticipantRequest) Reset() {
 	*x = ParticipantRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[22]
+	mi := &file_stentor_v1_client_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2446,7 +2561,7 @@ func (x *ParticipantRequest) String() string {
 func (*ParticipantRequest) ProtoMessage() {}
 
 func (x *ParticipantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[22]
+	mi := &file_stentor_v1_client_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2459,7 +2574,7 @@ func (x *ParticipantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParticipantRequest.ProtoReflect.Descriptor instead.
 func (*ParticipantRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{22}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ParticipantRequest) GetConversation() string {
@@ -2513,7 +2628,7 @@ type ReactRequest struct {
 
 func (x *ReactRequest) Reset() {
 	*x = ReactRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[23]
+	mi := &file_stentor_v1_client_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2525,7 +2640,7 @@ func (x *ReactRequest) String() string {
 func (*ReactRequest) ProtoMessage() {}
 
 func (x *ReactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[23]
+	mi := &file_stentor_v1_client_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2538,7 +2653,7 @@ func (x *ReactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReactRequest.ProtoReflect.Descriptor instead.
 func (*ReactRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{23}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ReactRequest) GetConversation() string {
@@ -2603,7 +2718,7 @@ type EditRequest struct {
 
 func (x *EditRequest) Reset() {
 	*x = EditRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[24]
+	mi := &file_stentor_v1_client_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2615,7 +2730,7 @@ func (x *EditRequest) String() string {
 func (*EditRequest) ProtoMessage() {}
 
 func (x *EditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[24]
+	mi := &file_stentor_v1_client_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2628,7 +2743,7 @@ func (x *EditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EditRequest.ProtoReflect.Descriptor instead.
 func (*EditRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{24}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *EditRequest) GetConversation() string {
@@ -2707,7 +2822,7 @@ type DeleteRequest struct {
 
 func (x *DeleteRequest) Reset() {
 	*x = DeleteRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[25]
+	mi := &file_stentor_v1_client_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2719,7 +2834,7 @@ func (x *DeleteRequest) String() string {
 func (*DeleteRequest) ProtoMessage() {}
 
 func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[25]
+	mi := &file_stentor_v1_client_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2732,7 +2847,7 @@ func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{25}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DeleteRequest) GetConversation() string {
@@ -2770,7 +2885,7 @@ type PinRequest struct {
 
 func (x *PinRequest) Reset() {
 	*x = PinRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[26]
+	mi := &file_stentor_v1_client_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2782,7 +2897,7 @@ func (x *PinRequest) String() string {
 func (*PinRequest) ProtoMessage() {}
 
 func (x *PinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[26]
+	mi := &file_stentor_v1_client_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2795,7 +2910,7 @@ func (x *PinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PinRequest.ProtoReflect.Descriptor instead.
 func (*PinRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{26}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *PinRequest) GetConversation() string {
@@ -2843,7 +2958,7 @@ type VoteRequest struct {
 
 func (x *VoteRequest) Reset() {
 	*x = VoteRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[27]
+	mi := &file_stentor_v1_client_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2855,7 +2970,7 @@ func (x *VoteRequest) String() string {
 func (*VoteRequest) ProtoMessage() {}
 
 func (x *VoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[27]
+	mi := &file_stentor_v1_client_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2868,7 +2983,7 @@ func (x *VoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VoteRequest.ProtoReflect.Descriptor instead.
 func (*VoteRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{27}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *VoteRequest) GetConversation() string {
@@ -2926,7 +3041,7 @@ type EndPollRequest struct {
 
 func (x *EndPollRequest) Reset() {
 	*x = EndPollRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[28]
+	mi := &file_stentor_v1_client_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2938,7 +3053,7 @@ func (x *EndPollRequest) String() string {
 func (*EndPollRequest) ProtoMessage() {}
 
 func (x *EndPollRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[28]
+	mi := &file_stentor_v1_client_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2951,7 +3066,7 @@ func (x *EndPollRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndPollRequest.ProtoReflect.Descriptor instead.
 func (*EndPollRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{28}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *EndPollRequest) GetConversation() string {
@@ -2989,7 +3104,7 @@ type UpdateRequest struct {
 
 func (x *UpdateRequest) Reset() {
 	*x = UpdateRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[29]
+	mi := &file_stentor_v1_client_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3001,7 +3116,7 @@ func (x *UpdateRequest) String() string {
 func (*UpdateRequest) ProtoMessage() {}
 
 func (x *UpdateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[29]
+	mi := &file_stentor_v1_client_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3014,7 +3129,7 @@ func (x *UpdateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateRequest.ProtoReflect.Descriptor instead.
 func (*UpdateRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{29}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *UpdateRequest) GetConversation() string {
@@ -3057,7 +3172,7 @@ type ReadThreadRequest struct {
 
 func (x *ReadThreadRequest) Reset() {
 	*x = ReadThreadRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[30]
+	mi := &file_stentor_v1_client_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3069,7 +3184,7 @@ func (x *ReadThreadRequest) String() string {
 func (*ReadThreadRequest) ProtoMessage() {}
 
 func (x *ReadThreadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[30]
+	mi := &file_stentor_v1_client_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3082,7 +3197,7 @@ func (x *ReadThreadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadThreadRequest.ProtoReflect.Descriptor instead.
 func (*ReadThreadRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{30}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ReadThreadRequest) GetConversation() string {
@@ -3114,7 +3229,7 @@ type ReadThreadResponse struct {
 
 func (x *ReadThreadResponse) Reset() {
 	*x = ReadThreadResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[31]
+	mi := &file_stentor_v1_client_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3126,7 +3241,7 @@ func (x *ReadThreadResponse) String() string {
 func (*ReadThreadResponse) ProtoMessage() {}
 
 func (x *ReadThreadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[31]
+	mi := &file_stentor_v1_client_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3139,7 +3254,7 @@ func (x *ReadThreadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadThreadResponse.ProtoReflect.Descriptor instead.
 func (*ReadThreadResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{31}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{33}
 }
 
 // Refused with UNKNOWN_EVENT if an event is not visible to the caller, and with MALFORMED above 100 events.
@@ -3153,7 +3268,7 @@ type CountReceiptsRequest struct {
 
 func (x *CountReceiptsRequest) Reset() {
 	*x = CountReceiptsRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[32]
+	mi := &file_stentor_v1_client_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3165,7 +3280,7 @@ func (x *CountReceiptsRequest) String() string {
 func (*CountReceiptsRequest) ProtoMessage() {}
 
 func (x *CountReceiptsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[32]
+	mi := &file_stentor_v1_client_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3178,7 +3293,7 @@ func (x *CountReceiptsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountReceiptsRequest.ProtoReflect.Descriptor instead.
 func (*CountReceiptsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{32}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CountReceiptsRequest) GetConversation() string {
@@ -3204,7 +3319,7 @@ type CountReceiptsResponse struct {
 
 func (x *CountReceiptsResponse) Reset() {
 	*x = CountReceiptsResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[33]
+	mi := &file_stentor_v1_client_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3216,7 +3331,7 @@ func (x *CountReceiptsResponse) String() string {
 func (*CountReceiptsResponse) ProtoMessage() {}
 
 func (x *CountReceiptsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[33]
+	mi := &file_stentor_v1_client_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3229,7 +3344,7 @@ func (x *CountReceiptsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountReceiptsResponse.ProtoReflect.Descriptor instead.
 func (*CountReceiptsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{33}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CountReceiptsResponse) GetCounts() []*ReceiptCount {
@@ -3251,7 +3366,7 @@ type ReceiptCount struct {
 
 func (x *ReceiptCount) Reset() {
 	*x = ReceiptCount{}
-	mi := &file_stentor_v1_client_proto_msgTypes[34]
+	mi := &file_stentor_v1_client_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3263,7 +3378,7 @@ func (x *ReceiptCount) String() string {
 func (*ReceiptCount) ProtoMessage() {}
 
 func (x *ReceiptCount) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[34]
+	mi := &file_stentor_v1_client_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3276,7 +3391,7 @@ func (x *ReceiptCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceiptCount.ProtoReflect.Descriptor instead.
 func (*ReceiptCount) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{34}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ReceiptCount) GetSeq() uint64 {
@@ -3313,7 +3428,7 @@ type ScheduleRequest struct {
 
 func (x *ScheduleRequest) Reset() {
 	*x = ScheduleRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[35]
+	mi := &file_stentor_v1_client_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3325,7 +3440,7 @@ func (x *ScheduleRequest) String() string {
 func (*ScheduleRequest) ProtoMessage() {}
 
 func (x *ScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[35]
+	mi := &file_stentor_v1_client_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3338,7 +3453,7 @@ func (x *ScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleRequest.ProtoReflect.Descriptor instead.
 func (*ScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{35}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ScheduleRequest) GetMessage() *Send {
@@ -3371,7 +3486,7 @@ type ScheduleResponse struct {
 
 func (x *ScheduleResponse) Reset() {
 	*x = ScheduleResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[36]
+	mi := &file_stentor_v1_client_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3383,7 +3498,7 @@ func (x *ScheduleResponse) String() string {
 func (*ScheduleResponse) ProtoMessage() {}
 
 func (x *ScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[36]
+	mi := &file_stentor_v1_client_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3396,7 +3511,7 @@ func (x *ScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleResponse.ProtoReflect.Descriptor instead.
 func (*ScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{36}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ScheduleResponse) GetId() uint64 {
@@ -3421,7 +3536,7 @@ type UnscheduleRequest struct {
 
 func (x *UnscheduleRequest) Reset() {
 	*x = UnscheduleRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[37]
+	mi := &file_stentor_v1_client_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3433,7 +3548,7 @@ func (x *UnscheduleRequest) String() string {
 func (*UnscheduleRequest) ProtoMessage() {}
 
 func (x *UnscheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[37]
+	mi := &file_stentor_v1_client_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3446,7 +3561,7 @@ func (x *UnscheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnscheduleRequest.ProtoReflect.Descriptor instead.
 func (*UnscheduleRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{37}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *UnscheduleRequest) GetConversation() string {
@@ -3492,7 +3607,7 @@ type UnscheduleResponse struct {
 
 func (x *UnscheduleResponse) Reset() {
 	*x = UnscheduleResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[38]
+	mi := &file_stentor_v1_client_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3504,7 +3619,7 @@ func (x *UnscheduleResponse) String() string {
 func (*UnscheduleResponse) ProtoMessage() {}
 
 func (x *UnscheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[38]
+	mi := &file_stentor_v1_client_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3517,7 +3632,7 @@ func (x *UnscheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnscheduleResponse.ProtoReflect.Descriptor instead.
 func (*UnscheduleResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{38}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{40}
 }
 
 // Lists the caller's scheduled messages, also after the caller has left. A page can be empty and still have `next`.
@@ -3533,7 +3648,7 @@ type ListScheduledRequest struct {
 
 func (x *ListScheduledRequest) Reset() {
 	*x = ListScheduledRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[39]
+	mi := &file_stentor_v1_client_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3545,7 +3660,7 @@ func (x *ListScheduledRequest) String() string {
 func (*ListScheduledRequest) ProtoMessage() {}
 
 func (x *ListScheduledRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[39]
+	mi := &file_stentor_v1_client_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3558,7 +3673,7 @@ func (x *ListScheduledRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListScheduledRequest.ProtoReflect.Descriptor instead.
 func (*ListScheduledRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{39}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ListScheduledRequest) GetConversation() string {
@@ -3599,7 +3714,7 @@ type ListScheduledResponse struct {
 
 func (x *ListScheduledResponse) Reset() {
 	*x = ListScheduledResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[40]
+	mi := &file_stentor_v1_client_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3611,7 +3726,7 @@ func (x *ListScheduledResponse) String() string {
 func (*ListScheduledResponse) ProtoMessage() {}
 
 func (x *ListScheduledResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[40]
+	mi := &file_stentor_v1_client_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3624,7 +3739,7 @@ func (x *ListScheduledResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListScheduledResponse.ProtoReflect.Descriptor instead.
 func (*ListScheduledResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{40}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ListScheduledResponse) GetMessages() []*ScheduledMessage {
@@ -3664,7 +3779,7 @@ type ScheduledMessage struct {
 
 func (x *ScheduledMessage) Reset() {
 	*x = ScheduledMessage{}
-	mi := &file_stentor_v1_client_proto_msgTypes[41]
+	mi := &file_stentor_v1_client_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3676,7 +3791,7 @@ func (x *ScheduledMessage) String() string {
 func (*ScheduledMessage) ProtoMessage() {}
 
 func (x *ScheduledMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[41]
+	mi := &file_stentor_v1_client_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3689,7 +3804,7 @@ func (x *ScheduledMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduledMessage.ProtoReflect.Descriptor instead.
 func (*ScheduledMessage) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{41}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ScheduledMessage) GetId() uint64 {
@@ -3808,7 +3923,7 @@ type UpdateResponse struct {
 
 func (x *UpdateResponse) Reset() {
 	*x = UpdateResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[42]
+	mi := &file_stentor_v1_client_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3820,7 +3935,7 @@ func (x *UpdateResponse) String() string {
 func (*UpdateResponse) ProtoMessage() {}
 
 func (x *UpdateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[42]
+	mi := &file_stentor_v1_client_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3833,7 +3948,7 @@ func (x *UpdateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateResponse.ProtoReflect.Descriptor instead.
 func (*UpdateResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{42}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *UpdateResponse) GetSeq() uint64 {
@@ -3866,7 +3981,7 @@ type RelateResponse struct {
 
 func (x *RelateResponse) Reset() {
 	*x = RelateResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[43]
+	mi := &file_stentor_v1_client_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3878,7 +3993,7 @@ func (x *RelateResponse) String() string {
 func (*RelateResponse) ProtoMessage() {}
 
 func (x *RelateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[43]
+	mi := &file_stentor_v1_client_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3891,7 +4006,7 @@ func (x *RelateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelateResponse.ProtoReflect.Descriptor instead.
 func (*RelateResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{43}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *RelateResponse) GetSeq() uint64 {
@@ -3911,7 +4026,7 @@ type ShowRequest struct {
 
 func (x *ShowRequest) Reset() {
 	*x = ShowRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[44]
+	mi := &file_stentor_v1_client_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3923,7 +4038,7 @@ func (x *ShowRequest) String() string {
 func (*ShowRequest) ProtoMessage() {}
 
 func (x *ShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[44]
+	mi := &file_stentor_v1_client_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3936,7 +4051,7 @@ func (x *ShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRequest.ProtoReflect.Descriptor instead.
 func (*ShowRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{44}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ShowRequest) GetConversation() string {
@@ -3966,7 +4081,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[45]
+	mi := &file_stentor_v1_client_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3978,7 +4093,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[45]
+	mi := &file_stentor_v1_client_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3991,7 +4106,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{45}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ListRequest) GetAfter() string {
@@ -4038,7 +4153,7 @@ type SendStateRequest struct {
 
 func (x *SendStateRequest) Reset() {
 	*x = SendStateRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[46]
+	mi := &file_stentor_v1_client_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4050,7 +4165,7 @@ func (x *SendStateRequest) String() string {
 func (*SendStateRequest) ProtoMessage() {}
 
 func (x *SendStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[46]
+	mi := &file_stentor_v1_client_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4063,7 +4178,7 @@ func (x *SendStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendStateRequest.ProtoReflect.Descriptor instead.
 func (*SendStateRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{46}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SendStateRequest) GetConversation() string {
@@ -4084,7 +4199,7 @@ type ListParticipantsRequest struct {
 
 func (x *ListParticipantsRequest) Reset() {
 	*x = ListParticipantsRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[47]
+	mi := &file_stentor_v1_client_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4096,7 +4211,7 @@ func (x *ListParticipantsRequest) String() string {
 func (*ListParticipantsRequest) ProtoMessage() {}
 
 func (x *ListParticipantsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[47]
+	mi := &file_stentor_v1_client_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4109,7 +4224,7 @@ func (x *ListParticipantsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListParticipantsRequest.ProtoReflect.Descriptor instead.
 func (*ListParticipantsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{47}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ListParticipantsRequest) GetConversation() string {
@@ -4143,7 +4258,7 @@ type ListParticipantsResponse struct {
 
 func (x *ListParticipantsResponse) Reset() {
 	*x = ListParticipantsResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[48]
+	mi := &file_stentor_v1_client_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4155,7 +4270,7 @@ func (x *ListParticipantsResponse) String() string {
 func (*ListParticipantsResponse) ProtoMessage() {}
 
 func (x *ListParticipantsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[48]
+	mi := &file_stentor_v1_client_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4168,7 +4283,7 @@ func (x *ListParticipantsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListParticipantsResponse.ProtoReflect.Descriptor instead.
 func (*ListParticipantsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{48}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ListParticipantsResponse) GetParticipants() []*Participant {
@@ -4200,7 +4315,7 @@ type SetPermissionsRequest struct {
 
 func (x *SetPermissionsRequest) Reset() {
 	*x = SetPermissionsRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[49]
+	mi := &file_stentor_v1_client_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4212,7 +4327,7 @@ func (x *SetPermissionsRequest) String() string {
 func (*SetPermissionsRequest) ProtoMessage() {}
 
 func (x *SetPermissionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[49]
+	mi := &file_stentor_v1_client_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4225,7 +4340,7 @@ func (x *SetPermissionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPermissionsRequest.ProtoReflect.Descriptor instead.
 func (*SetPermissionsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{49}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SetPermissionsRequest) GetConversation() string {
@@ -4273,7 +4388,7 @@ type RestrictRequest struct {
 
 func (x *RestrictRequest) Reset() {
 	*x = RestrictRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[50]
+	mi := &file_stentor_v1_client_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4285,7 +4400,7 @@ func (x *RestrictRequest) String() string {
 func (*RestrictRequest) ProtoMessage() {}
 
 func (x *RestrictRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[50]
+	mi := &file_stentor_v1_client_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4298,7 +4413,7 @@ func (x *RestrictRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestrictRequest.ProtoReflect.Descriptor instead.
 func (*RestrictRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{50}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RestrictRequest) GetConversation() string {
@@ -4355,7 +4470,7 @@ type ListBansRequest struct {
 
 func (x *ListBansRequest) Reset() {
 	*x = ListBansRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[51]
+	mi := &file_stentor_v1_client_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4367,7 +4482,7 @@ func (x *ListBansRequest) String() string {
 func (*ListBansRequest) ProtoMessage() {}
 
 func (x *ListBansRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[51]
+	mi := &file_stentor_v1_client_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4380,7 +4495,7 @@ func (x *ListBansRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBansRequest.ProtoReflect.Descriptor instead.
 func (*ListBansRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{51}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ListBansRequest) GetConversation() string {
@@ -4414,7 +4529,7 @@ type ListBansResponse struct {
 
 func (x *ListBansResponse) Reset() {
 	*x = ListBansResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[52]
+	mi := &file_stentor_v1_client_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4426,7 +4541,7 @@ func (x *ListBansResponse) String() string {
 func (*ListBansResponse) ProtoMessage() {}
 
 func (x *ListBansResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[52]
+	mi := &file_stentor_v1_client_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4439,7 +4554,7 @@ func (x *ListBansResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBansResponse.ProtoReflect.Descriptor instead.
 func (*ListBansResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{52}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ListBansResponse) GetBans() []*Ban {
@@ -4468,7 +4583,7 @@ type Ban struct {
 
 func (x *Ban) Reset() {
 	*x = Ban{}
-	mi := &file_stentor_v1_client_proto_msgTypes[53]
+	mi := &file_stentor_v1_client_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4480,7 +4595,7 @@ func (x *Ban) String() string {
 func (*Ban) ProtoMessage() {}
 
 func (x *Ban) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[53]
+	mi := &file_stentor_v1_client_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4493,7 +4608,7 @@ func (x *Ban) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ban.ProtoReflect.Descriptor instead.
 func (*Ban) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{53}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Ban) GetUser() string {
@@ -4540,7 +4655,7 @@ type CreateLinkRequest struct {
 
 func (x *CreateLinkRequest) Reset() {
 	*x = CreateLinkRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[54]
+	mi := &file_stentor_v1_client_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4552,7 +4667,7 @@ func (x *CreateLinkRequest) String() string {
 func (*CreateLinkRequest) ProtoMessage() {}
 
 func (x *CreateLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[54]
+	mi := &file_stentor_v1_client_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4565,7 +4680,7 @@ func (x *CreateLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLinkRequest.ProtoReflect.Descriptor instead.
 func (*CreateLinkRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{54}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *CreateLinkRequest) GetConversation() string {
@@ -4613,7 +4728,7 @@ type CreateLinkResponse struct {
 
 func (x *CreateLinkResponse) Reset() {
 	*x = CreateLinkResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[55]
+	mi := &file_stentor_v1_client_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4625,7 +4740,7 @@ func (x *CreateLinkResponse) String() string {
 func (*CreateLinkResponse) ProtoMessage() {}
 
 func (x *CreateLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[55]
+	mi := &file_stentor_v1_client_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4638,7 +4753,7 @@ func (x *CreateLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLinkResponse.ProtoReflect.Descriptor instead.
 func (*CreateLinkResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{55}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *CreateLinkResponse) GetToken() string {
@@ -4664,7 +4779,7 @@ type ListLinksRequest struct {
 
 func (x *ListLinksRequest) Reset() {
 	*x = ListLinksRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[56]
+	mi := &file_stentor_v1_client_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4676,7 +4791,7 @@ func (x *ListLinksRequest) String() string {
 func (*ListLinksRequest) ProtoMessage() {}
 
 func (x *ListLinksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[56]
+	mi := &file_stentor_v1_client_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4689,7 +4804,7 @@ func (x *ListLinksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLinksRequest.ProtoReflect.Descriptor instead.
 func (*ListLinksRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{56}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ListLinksRequest) GetConversation() string {
@@ -4708,7 +4823,7 @@ type ListLinksResponse struct {
 
 func (x *ListLinksResponse) Reset() {
 	*x = ListLinksResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[57]
+	mi := &file_stentor_v1_client_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4720,7 +4835,7 @@ func (x *ListLinksResponse) String() string {
 func (*ListLinksResponse) ProtoMessage() {}
 
 func (x *ListLinksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[57]
+	mi := &file_stentor_v1_client_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4733,7 +4848,7 @@ func (x *ListLinksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLinksResponse.ProtoReflect.Descriptor instead.
 func (*ListLinksResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{57}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ListLinksResponse) GetLinks() []*JoinLink {
@@ -4755,7 +4870,7 @@ type RevokeLinkRequest struct {
 
 func (x *RevokeLinkRequest) Reset() {
 	*x = RevokeLinkRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[58]
+	mi := &file_stentor_v1_client_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4767,7 +4882,7 @@ func (x *RevokeLinkRequest) String() string {
 func (*RevokeLinkRequest) ProtoMessage() {}
 
 func (x *RevokeLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[58]
+	mi := &file_stentor_v1_client_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4780,7 +4895,7 @@ func (x *RevokeLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLinkRequest.ProtoReflect.Descriptor instead.
 func (*RevokeLinkRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{58}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *RevokeLinkRequest) GetConversation() string {
@@ -4819,7 +4934,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[59]
+	mi := &file_stentor_v1_client_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4831,7 +4946,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[59]
+	mi := &file_stentor_v1_client_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4844,7 +4959,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{59}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *JoinRequest) GetToken() string {
@@ -4886,7 +5001,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[60]
+	mi := &file_stentor_v1_client_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4898,7 +5013,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[60]
+	mi := &file_stentor_v1_client_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4911,7 +5026,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{60}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *JoinResponse) GetConversation() string {
@@ -4947,7 +5062,7 @@ type ListApplicantsRequest struct {
 
 func (x *ListApplicantsRequest) Reset() {
 	*x = ListApplicantsRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[61]
+	mi := &file_stentor_v1_client_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4959,7 +5074,7 @@ func (x *ListApplicantsRequest) String() string {
 func (*ListApplicantsRequest) ProtoMessage() {}
 
 func (x *ListApplicantsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[61]
+	mi := &file_stentor_v1_client_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4972,7 +5087,7 @@ func (x *ListApplicantsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListApplicantsRequest.ProtoReflect.Descriptor instead.
 func (*ListApplicantsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{61}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ListApplicantsRequest) GetConversation() string {
@@ -5006,7 +5121,7 @@ type ListApplicantsResponse struct {
 
 func (x *ListApplicantsResponse) Reset() {
 	*x = ListApplicantsResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[62]
+	mi := &file_stentor_v1_client_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5018,7 +5133,7 @@ func (x *ListApplicantsResponse) String() string {
 func (*ListApplicantsResponse) ProtoMessage() {}
 
 func (x *ListApplicantsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[62]
+	mi := &file_stentor_v1_client_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5031,7 +5146,7 @@ func (x *ListApplicantsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListApplicantsResponse.ProtoReflect.Descriptor instead.
 func (*ListApplicantsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{62}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ListApplicantsResponse) GetApplicants() []*Applicant {
@@ -5060,7 +5175,7 @@ type Applicant struct {
 
 func (x *Applicant) Reset() {
 	*x = Applicant{}
-	mi := &file_stentor_v1_client_proto_msgTypes[63]
+	mi := &file_stentor_v1_client_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5072,7 +5187,7 @@ func (x *Applicant) String() string {
 func (*Applicant) ProtoMessage() {}
 
 func (x *Applicant) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[63]
+	mi := &file_stentor_v1_client_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5085,7 +5200,7 @@ func (x *Applicant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Applicant.ProtoReflect.Descriptor instead.
 func (*Applicant) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{63}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Applicant) GetUser() string {
@@ -5123,7 +5238,7 @@ type AnswerApplicantRequest struct {
 
 func (x *AnswerApplicantRequest) Reset() {
 	*x = AnswerApplicantRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[64]
+	mi := &file_stentor_v1_client_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5135,7 +5250,7 @@ func (x *AnswerApplicantRequest) String() string {
 func (*AnswerApplicantRequest) ProtoMessage() {}
 
 func (x *AnswerApplicantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[64]
+	mi := &file_stentor_v1_client_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5148,7 +5263,7 @@ func (x *AnswerApplicantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerApplicantRequest.ProtoReflect.Descriptor instead.
 func (*AnswerApplicantRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{64}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *AnswerApplicantRequest) GetConversation() string {
@@ -5190,7 +5305,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[65]
+	mi := &file_stentor_v1_client_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5202,7 +5317,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[65]
+	mi := &file_stentor_v1_client_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5215,7 +5330,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{65}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ExplainRequest) GetConversation() string {
@@ -5243,7 +5358,7 @@ type ExplainResponse struct {
 
 func (x *ExplainResponse) Reset() {
 	*x = ExplainResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[66]
+	mi := &file_stentor_v1_client_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5255,7 +5370,7 @@ func (x *ExplainResponse) String() string {
 func (*ExplainResponse) ProtoMessage() {}
 
 func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[66]
+	mi := &file_stentor_v1_client_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5268,7 +5383,7 @@ func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse.ProtoReflect.Descriptor instead.
 func (*ExplainResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{66}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ExplainResponse) GetUser() string {
@@ -5304,7 +5419,7 @@ type Explanation struct {
 
 func (x *Explanation) Reset() {
 	*x = Explanation{}
-	mi := &file_stentor_v1_client_proto_msgTypes[67]
+	mi := &file_stentor_v1_client_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5316,7 +5431,7 @@ func (x *Explanation) String() string {
 func (*Explanation) ProtoMessage() {}
 
 func (x *Explanation) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[67]
+	mi := &file_stentor_v1_client_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5329,7 +5444,7 @@ func (x *Explanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explanation.ProtoReflect.Descriptor instead.
 func (*Explanation) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{67}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Explanation) GetPermission() Permission {
@@ -5373,7 +5488,7 @@ type Profile struct {
 
 func (x *Profile) Reset() {
 	*x = Profile{}
-	mi := &file_stentor_v1_client_proto_msgTypes[68]
+	mi := &file_stentor_v1_client_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5385,7 +5500,7 @@ func (x *Profile) String() string {
 func (*Profile) ProtoMessage() {}
 
 func (x *Profile) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[68]
+	mi := &file_stentor_v1_client_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5398,7 +5513,7 @@ func (x *Profile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Profile.ProtoReflect.Descriptor instead.
 func (*Profile) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{68}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Profile) GetName() string {
@@ -5433,7 +5548,7 @@ type UpdateProfileRequest struct {
 
 func (x *UpdateProfileRequest) Reset() {
 	*x = UpdateProfileRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[69]
+	mi := &file_stentor_v1_client_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5445,7 +5560,7 @@ func (x *UpdateProfileRequest) String() string {
 func (*UpdateProfileRequest) ProtoMessage() {}
 
 func (x *UpdateProfileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[69]
+	mi := &file_stentor_v1_client_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5458,7 +5573,7 @@ func (x *UpdateProfileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateProfileRequest.ProtoReflect.Descriptor instead.
 func (*UpdateProfileRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{69}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *UpdateProfileRequest) GetUser() string {
@@ -5483,7 +5598,7 @@ type UpdateProfileResponse struct {
 
 func (x *UpdateProfileResponse) Reset() {
 	*x = UpdateProfileResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[70]
+	mi := &file_stentor_v1_client_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5495,7 +5610,7 @@ func (x *UpdateProfileResponse) String() string {
 func (*UpdateProfileResponse) ProtoMessage() {}
 
 func (x *UpdateProfileResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[70]
+	mi := &file_stentor_v1_client_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5508,7 +5623,7 @@ func (x *UpdateProfileResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateProfileResponse.ProtoReflect.Descriptor instead.
 func (*UpdateProfileResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{70}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{72}
 }
 
 // Refused with TOO_MANY_PARTICIPANTS for more than 100 users.
@@ -5522,7 +5637,7 @@ type GetProfilesRequest struct {
 
 func (x *GetProfilesRequest) Reset() {
 	*x = GetProfilesRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[71]
+	mi := &file_stentor_v1_client_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5534,7 +5649,7 @@ func (x *GetProfilesRequest) String() string {
 func (*GetProfilesRequest) ProtoMessage() {}
 
 func (x *GetProfilesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[71]
+	mi := &file_stentor_v1_client_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5547,7 +5662,7 @@ func (x *GetProfilesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetProfilesRequest.ProtoReflect.Descriptor instead.
 func (*GetProfilesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{71}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *GetProfilesRequest) GetUsers() []string {
@@ -5575,7 +5690,7 @@ type GetProfilesResponse struct {
 
 func (x *GetProfilesResponse) Reset() {
 	*x = GetProfilesResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[72]
+	mi := &file_stentor_v1_client_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5587,7 +5702,7 @@ func (x *GetProfilesResponse) String() string {
 func (*GetProfilesResponse) ProtoMessage() {}
 
 func (x *GetProfilesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[72]
+	mi := &file_stentor_v1_client_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5600,7 +5715,7 @@ func (x *GetProfilesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetProfilesResponse.ProtoReflect.Descriptor instead.
 func (*GetProfilesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{72}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *GetProfilesResponse) GetProfiles() []*UserProfile {
@@ -5634,7 +5749,7 @@ type UserProfile struct {
 
 func (x *UserProfile) Reset() {
 	*x = UserProfile{}
-	mi := &file_stentor_v1_client_proto_msgTypes[73]
+	mi := &file_stentor_v1_client_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5646,7 +5761,7 @@ func (x *UserProfile) String() string {
 func (*UserProfile) ProtoMessage() {}
 
 func (x *UserProfile) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[73]
+	mi := &file_stentor_v1_client_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5659,7 +5774,7 @@ func (x *UserProfile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserProfile.ProtoReflect.Descriptor instead.
 func (*UserProfile) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{73}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *UserProfile) GetUser() string {
@@ -5697,7 +5812,7 @@ type SetViewRequest struct {
 
 func (x *SetViewRequest) Reset() {
 	*x = SetViewRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[74]
+	mi := &file_stentor_v1_client_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5709,7 +5824,7 @@ func (x *SetViewRequest) String() string {
 func (*SetViewRequest) ProtoMessage() {}
 
 func (x *SetViewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[74]
+	mi := &file_stentor_v1_client_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5722,7 +5837,7 @@ func (x *SetViewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetViewRequest.ProtoReflect.Descriptor instead.
 func (*SetViewRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{74}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *SetViewRequest) GetConversation() string {
@@ -5803,7 +5918,7 @@ type SetViewResponse struct {
 
 func (x *SetViewResponse) Reset() {
 	*x = SetViewResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[75]
+	mi := &file_stentor_v1_client_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5815,7 +5930,7 @@ func (x *SetViewResponse) String() string {
 func (*SetViewResponse) ProtoMessage() {}
 
 func (x *SetViewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[75]
+	mi := &file_stentor_v1_client_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5828,7 +5943,7 @@ func (x *SetViewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetViewResponse.ProtoReflect.Descriptor instead.
 func (*SetViewResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{75}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{77}
 }
 
 // While either user blocks the other, they can neither create a direct conversation nor write in an existing one
@@ -5845,7 +5960,7 @@ type BlockRequest struct {
 
 func (x *BlockRequest) Reset() {
 	*x = BlockRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[76]
+	mi := &file_stentor_v1_client_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5857,7 +5972,7 @@ func (x *BlockRequest) String() string {
 func (*BlockRequest) ProtoMessage() {}
 
 func (x *BlockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[76]
+	mi := &file_stentor_v1_client_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5870,7 +5985,7 @@ func (x *BlockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockRequest.ProtoReflect.Descriptor instead.
 func (*BlockRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{76}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *BlockRequest) GetUser() string {
@@ -5895,7 +6010,7 @@ type BlockResponse struct {
 
 func (x *BlockResponse) Reset() {
 	*x = BlockResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[77]
+	mi := &file_stentor_v1_client_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5907,7 +6022,7 @@ func (x *BlockResponse) String() string {
 func (*BlockResponse) ProtoMessage() {}
 
 func (x *BlockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[77]
+	mi := &file_stentor_v1_client_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5920,7 +6035,7 @@ func (x *BlockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockResponse.ProtoReflect.Descriptor instead.
 func (*BlockResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{77}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{79}
 }
 
 type ListBlockedRequest struct {
@@ -5933,7 +6048,7 @@ type ListBlockedRequest struct {
 
 func (x *ListBlockedRequest) Reset() {
 	*x = ListBlockedRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[78]
+	mi := &file_stentor_v1_client_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5945,7 +6060,7 @@ func (x *ListBlockedRequest) String() string {
 func (*ListBlockedRequest) ProtoMessage() {}
 
 func (x *ListBlockedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[78]
+	mi := &file_stentor_v1_client_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5958,7 +6073,7 @@ func (x *ListBlockedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBlockedRequest.ProtoReflect.Descriptor instead.
 func (*ListBlockedRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{78}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ListBlockedRequest) GetAfter() string {
@@ -5985,7 +6100,7 @@ type ListBlockedResponse struct {
 
 func (x *ListBlockedResponse) Reset() {
 	*x = ListBlockedResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[79]
+	mi := &file_stentor_v1_client_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5997,7 +6112,7 @@ func (x *ListBlockedResponse) String() string {
 func (*ListBlockedResponse) ProtoMessage() {}
 
 func (x *ListBlockedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[79]
+	mi := &file_stentor_v1_client_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6010,7 +6125,7 @@ func (x *ListBlockedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBlockedResponse.ProtoReflect.Descriptor instead.
 func (*ListBlockedResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{79}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ListBlockedResponse) GetUsers() []string {
@@ -6050,7 +6165,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_stentor_v1_client_proto_msgTypes[80]
+	mi := &file_stentor_v1_client_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6062,7 +6177,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[80]
+	mi := &file_stentor_v1_client_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6075,7 +6190,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{80}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Welcome) GetVersion() uint32 {
@@ -6193,7 +6308,7 @@ type Events struct {
 
 func (x *Events) Reset() {
 	*x = Events{}
-	mi := &file_stentor_v1_client_proto_msgTypes[81]
+	mi := &file_stentor_v1_client_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6205,7 +6320,7 @@ func (x *Events) String() string {
 func (*Events) ProtoMessage() {}
 
 func (x *Events) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[81]
+	mi := &file_stentor_v1_client_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6218,7 +6333,7 @@ func (x *Events) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Events.ProtoReflect.Descriptor instead.
 func (*Events) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{81}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Events) GetConversation() string {
@@ -6258,7 +6373,7 @@ type ConversationState struct {
 
 func (x *ConversationState) Reset() {
 	*x = ConversationState{}
-	mi := &file_stentor_v1_client_proto_msgTypes[82]
+	mi := &file_stentor_v1_client_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6270,7 +6385,7 @@ func (x *ConversationState) String() string {
 func (*ConversationState) ProtoMessage() {}
 
 func (x *ConversationState) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[82]
+	mi := &file_stentor_v1_client_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6283,7 +6398,7 @@ func (x *ConversationState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConversationState.ProtoReflect.Descriptor instead.
 func (*ConversationState) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{82}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ConversationState) GetConversation() string {
@@ -6379,7 +6494,7 @@ type UpToDate struct {
 
 func (x *UpToDate) Reset() {
 	*x = UpToDate{}
-	mi := &file_stentor_v1_client_proto_msgTypes[83]
+	mi := &file_stentor_v1_client_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6391,7 +6506,7 @@ func (x *UpToDate) String() string {
 func (*UpToDate) ProtoMessage() {}
 
 func (x *UpToDate) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[83]
+	mi := &file_stentor_v1_client_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6404,7 +6519,7 @@ func (x *UpToDate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpToDate.ProtoReflect.Descriptor instead.
 func (*UpToDate) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{83}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *UpToDate) GetConversations() uint32 {
@@ -6425,7 +6540,7 @@ type StreamsDelayed struct {
 
 func (x *StreamsDelayed) Reset() {
 	*x = StreamsDelayed{}
-	mi := &file_stentor_v1_client_proto_msgTypes[84]
+	mi := &file_stentor_v1_client_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6437,7 +6552,7 @@ func (x *StreamsDelayed) String() string {
 func (*StreamsDelayed) ProtoMessage() {}
 
 func (x *StreamsDelayed) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[84]
+	mi := &file_stentor_v1_client_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6450,7 +6565,7 @@ func (x *StreamsDelayed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamsDelayed.ProtoReflect.Descriptor instead.
 func (*StreamsDelayed) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{84}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *StreamsDelayed) GetConversations() []string {
@@ -6463,6 +6578,120 @@ func (x *StreamsDelayed) GetConversations() []string {
 func (x *StreamsDelayed) GetCount() uint32 {
 	if x != nil {
 		return x.Count
+	}
+	return 0
+}
+
+// The approximate audience of a live room. It comes at most once per second, and at least every 5 s.
+type Viewers struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
+	Count         uint32                 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`              // connections that follow the room; 0: the room is no longer live
+	Applause      []uint32               `protobuf:"varint,3,rep,packed,name=applause,proto3" json:"applause,omitempty"` // since the previous frame, by Applaud.reaction
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Viewers) Reset() {
+	*x = Viewers{}
+	mi := &file_stentor_v1_client_proto_msgTypes[87]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Viewers) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Viewers) ProtoMessage() {}
+
+func (x *Viewers) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_client_proto_msgTypes[87]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Viewers.ProtoReflect.Descriptor instead.
+func (*Viewers) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{87}
+}
+
+func (x *Viewers) GetConversation() string {
+	if x != nil {
+		return x.Conversation
+	}
+	return ""
+}
+
+func (x *Viewers) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *Viewers) GetApplause() []uint32 {
+	if x != nil {
+		return x.Applause
+	}
+	return nil
+}
+
+// A viewer's stream continues after this seq. The events that it leaves out may have deleted any earlier message.
+type Skipped struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
+	UptoSeq       uint64                 `protobuf:"varint,2,opt,name=upto_seq,json=uptoSeq,proto3" json:"upto_seq,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Skipped) Reset() {
+	*x = Skipped{}
+	mi := &file_stentor_v1_client_proto_msgTypes[88]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Skipped) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Skipped) ProtoMessage() {}
+
+func (x *Skipped) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_client_proto_msgTypes[88]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Skipped.ProtoReflect.Descriptor instead.
+func (*Skipped) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{88}
+}
+
+func (x *Skipped) GetConversation() string {
+	if x != nil {
+		return x.Conversation
+	}
+	return ""
+}
+
+func (x *Skipped) GetUptoSeq() uint64 {
+	if x != nil {
+		return x.UptoSeq
 	}
 	return 0
 }
@@ -6481,7 +6710,7 @@ type Sent struct {
 
 func (x *Sent) Reset() {
 	*x = Sent{}
-	mi := &file_stentor_v1_client_proto_msgTypes[85]
+	mi := &file_stentor_v1_client_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6493,7 +6722,7 @@ func (x *Sent) String() string {
 func (*Sent) ProtoMessage() {}
 
 func (x *Sent) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[85]
+	mi := &file_stentor_v1_client_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6506,7 +6735,7 @@ func (x *Sent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sent.ProtoReflect.Descriptor instead.
 func (*Sent) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{85}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Sent) GetConversation() string {
@@ -6562,7 +6791,7 @@ type SendRefused struct {
 
 func (x *SendRefused) Reset() {
 	*x = SendRefused{}
-	mi := &file_stentor_v1_client_proto_msgTypes[86]
+	mi := &file_stentor_v1_client_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6574,7 +6803,7 @@ func (x *SendRefused) String() string {
 func (*SendRefused) ProtoMessage() {}
 
 func (x *SendRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[86]
+	mi := &file_stentor_v1_client_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6587,7 +6816,7 @@ func (x *SendRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendRefused.ProtoReflect.Descriptor instead.
 func (*SendRefused) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{86}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *SendRefused) GetConversation() string {
@@ -6652,7 +6881,7 @@ type Response struct {
 
 func (x *Response) Reset() {
 	*x = Response{}
-	mi := &file_stentor_v1_client_proto_msgTypes[87]
+	mi := &file_stentor_v1_client_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6664,7 +6893,7 @@ func (x *Response) String() string {
 func (*Response) ProtoMessage() {}
 
 func (x *Response) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[87]
+	mi := &file_stentor_v1_client_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6677,7 +6906,7 @@ func (x *Response) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Response.ProtoReflect.Descriptor instead.
 func (*Response) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{87}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *Response) GetId() uint64 {
@@ -7151,7 +7380,7 @@ type HistoryResponse struct {
 
 func (x *HistoryResponse) Reset() {
 	*x = HistoryResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[88]
+	mi := &file_stentor_v1_client_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7163,7 +7392,7 @@ func (x *HistoryResponse) String() string {
 func (*HistoryResponse) ProtoMessage() {}
 
 func (x *HistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[88]
+	mi := &file_stentor_v1_client_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7176,7 +7405,7 @@ func (x *HistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryResponse.ProtoReflect.Descriptor instead.
 func (*HistoryResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{88}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *HistoryResponse) GetItems() []*Item {
@@ -7260,7 +7489,7 @@ type Related struct {
 
 func (x *Related) Reset() {
 	*x = Related{}
-	mi := &file_stentor_v1_client_proto_msgTypes[89]
+	mi := &file_stentor_v1_client_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7272,7 +7501,7 @@ func (x *Related) String() string {
 func (*Related) ProtoMessage() {}
 
 func (x *Related) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[89]
+	mi := &file_stentor_v1_client_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7285,7 +7514,7 @@ func (x *Related) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Related.ProtoReflect.Descriptor instead.
 func (*Related) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{89}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *Related) GetSeq() uint64 {
@@ -7371,7 +7600,7 @@ type CreateResponse struct {
 
 func (x *CreateResponse) Reset() {
 	*x = CreateResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[90]
+	mi := &file_stentor_v1_client_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7383,7 +7612,7 @@ func (x *CreateResponse) String() string {
 func (*CreateResponse) ProtoMessage() {}
 
 func (x *CreateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[90]
+	mi := &file_stentor_v1_client_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7396,7 +7625,7 @@ func (x *CreateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateResponse.ProtoReflect.Descriptor instead.
 func (*CreateResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{90}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *CreateResponse) GetConversation() string {
@@ -7446,7 +7675,7 @@ type ParticipantResponse struct {
 
 func (x *ParticipantResponse) Reset() {
 	*x = ParticipantResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[91]
+	mi := &file_stentor_v1_client_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7458,7 +7687,7 @@ func (x *ParticipantResponse) String() string {
 func (*ParticipantResponse) ProtoMessage() {}
 
 func (x *ParticipantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[91]
+	mi := &file_stentor_v1_client_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7471,7 +7700,7 @@ func (x *ParticipantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParticipantResponse.ProtoReflect.Descriptor instead.
 func (*ParticipantResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{91}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ParticipantResponse) GetSeq() uint64 {
@@ -7513,7 +7742,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[92]
+	mi := &file_stentor_v1_client_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7525,7 +7754,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[92]
+	mi := &file_stentor_v1_client_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7538,7 +7767,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{92}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ListResponse) GetConversations() []*Conversation {
@@ -7572,7 +7801,7 @@ type SendStateResponse struct {
 
 func (x *SendStateResponse) Reset() {
 	*x = SendStateResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[93]
+	mi := &file_stentor_v1_client_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7584,7 +7813,7 @@ func (x *SendStateResponse) String() string {
 func (*SendStateResponse) ProtoMessage() {}
 
 func (x *SendStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[93]
+	mi := &file_stentor_v1_client_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7597,7 +7826,7 @@ func (x *SendStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendStateResponse.ProtoReflect.Descriptor instead.
 func (*SendStateResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{93}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *SendStateResponse) GetLast() uint64 {
@@ -7626,7 +7855,7 @@ type CursorsMoved struct {
 
 func (x *CursorsMoved) Reset() {
 	*x = CursorsMoved{}
-	mi := &file_stentor_v1_client_proto_msgTypes[94]
+	mi := &file_stentor_v1_client_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7638,7 +7867,7 @@ func (x *CursorsMoved) String() string {
 func (*CursorsMoved) ProtoMessage() {}
 
 func (x *CursorsMoved) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[94]
+	mi := &file_stentor_v1_client_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7651,7 +7880,7 @@ func (x *CursorsMoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CursorsMoved.ProtoReflect.Descriptor instead.
 func (*CursorsMoved) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{94}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *CursorsMoved) GetDelivered() []*Cursor {
@@ -7685,7 +7914,7 @@ type CursorRefused struct {
 
 func (x *CursorRefused) Reset() {
 	*x = CursorRefused{}
-	mi := &file_stentor_v1_client_proto_msgTypes[95]
+	mi := &file_stentor_v1_client_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7697,7 +7926,7 @@ func (x *CursorRefused) String() string {
 func (*CursorRefused) ProtoMessage() {}
 
 func (x *CursorRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[95]
+	mi := &file_stentor_v1_client_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7710,7 +7939,7 @@ func (x *CursorRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CursorRefused.ProtoReflect.Descriptor instead.
 func (*CursorRefused) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{95}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *CursorRefused) GetConversation() string {
@@ -7742,7 +7971,7 @@ type Signaled struct {
 
 func (x *Signaled) Reset() {
 	*x = Signaled{}
-	mi := &file_stentor_v1_client_proto_msgTypes[96]
+	mi := &file_stentor_v1_client_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7754,7 +7983,7 @@ func (x *Signaled) String() string {
 func (*Signaled) ProtoMessage() {}
 
 func (x *Signaled) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[96]
+	mi := &file_stentor_v1_client_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7767,7 +7996,7 @@ func (x *Signaled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Signaled.ProtoReflect.Descriptor instead.
 func (*Signaled) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{96}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Signaled) GetConversation() string {
@@ -7831,7 +8060,7 @@ type SignalRefused struct {
 
 func (x *SignalRefused) Reset() {
 	*x = SignalRefused{}
-	mi := &file_stentor_v1_client_proto_msgTypes[97]
+	mi := &file_stentor_v1_client_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7843,7 +8072,7 @@ func (x *SignalRefused) String() string {
 func (*SignalRefused) ProtoMessage() {}
 
 func (x *SignalRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[97]
+	mi := &file_stentor_v1_client_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7856,7 +8085,7 @@ func (x *SignalRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalRefused.ProtoReflect.Descriptor instead.
 func (*SignalRefused) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{97}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *SignalRefused) GetConversation() string {
@@ -7891,7 +8120,7 @@ type Received struct {
 
 func (x *Received) Reset() {
 	*x = Received{}
-	mi := &file_stentor_v1_client_proto_msgTypes[98]
+	mi := &file_stentor_v1_client_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7903,7 +8132,7 @@ func (x *Received) String() string {
 func (*Received) ProtoMessage() {}
 
 func (x *Received) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[98]
+	mi := &file_stentor_v1_client_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7916,7 +8145,7 @@ func (x *Received) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Received.ProtoReflect.Descriptor instead.
 func (*Received) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{98}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *Received) GetConversation() string {
@@ -7944,7 +8173,7 @@ type ReceivedPosition struct {
 
 func (x *ReceivedPosition) Reset() {
 	*x = ReceivedPosition{}
-	mi := &file_stentor_v1_client_proto_msgTypes[99]
+	mi := &file_stentor_v1_client_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7956,7 +8185,7 @@ func (x *ReceivedPosition) String() string {
 func (*ReceivedPosition) ProtoMessage() {}
 
 func (x *ReceivedPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[99]
+	mi := &file_stentor_v1_client_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7969,7 +8198,7 @@ func (x *ReceivedPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceivedPosition.ProtoReflect.Descriptor instead.
 func (*ReceivedPosition) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{99}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ReceivedPosition) GetUser() string {
@@ -8005,7 +8234,7 @@ type Expired struct {
 
 func (x *Expired) Reset() {
 	*x = Expired{}
-	mi := &file_stentor_v1_client_proto_msgTypes[100]
+	mi := &file_stentor_v1_client_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8017,7 +8246,7 @@ func (x *Expired) String() string {
 func (*Expired) ProtoMessage() {}
 
 func (x *Expired) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[100]
+	mi := &file_stentor_v1_client_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8030,7 +8259,7 @@ func (x *Expired) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expired.ProtoReflect.Descriptor instead.
 func (*Expired) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{100}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *Expired) GetConversation() string {
@@ -8057,7 +8286,7 @@ type PresenceChanged struct {
 
 func (x *PresenceChanged) Reset() {
 	*x = PresenceChanged{}
-	mi := &file_stentor_v1_client_proto_msgTypes[101]
+	mi := &file_stentor_v1_client_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8069,7 +8298,7 @@ func (x *PresenceChanged) String() string {
 func (*PresenceChanged) ProtoMessage() {}
 
 func (x *PresenceChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[101]
+	mi := &file_stentor_v1_client_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8082,7 +8311,7 @@ func (x *PresenceChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceChanged.ProtoReflect.Descriptor instead.
 func (*PresenceChanged) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{101}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *PresenceChanged) GetUsers() []*UserPresence {
@@ -8102,7 +8331,7 @@ type ProfilesChanged struct {
 
 func (x *ProfilesChanged) Reset() {
 	*x = ProfilesChanged{}
-	mi := &file_stentor_v1_client_proto_msgTypes[102]
+	mi := &file_stentor_v1_client_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8114,7 +8343,7 @@ func (x *ProfilesChanged) String() string {
 func (*ProfilesChanged) ProtoMessage() {}
 
 func (x *ProfilesChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[102]
+	mi := &file_stentor_v1_client_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8127,7 +8356,7 @@ func (x *ProfilesChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProfilesChanged.ProtoReflect.Descriptor instead.
 func (*ProfilesChanged) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{102}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ProfilesChanged) GetUsers() []string {
@@ -8148,7 +8377,7 @@ type ViewChanged struct {
 
 func (x *ViewChanged) Reset() {
 	*x = ViewChanged{}
-	mi := &file_stentor_v1_client_proto_msgTypes[103]
+	mi := &file_stentor_v1_client_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8160,7 +8389,7 @@ func (x *ViewChanged) String() string {
 func (*ViewChanged) ProtoMessage() {}
 
 func (x *ViewChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[103]
+	mi := &file_stentor_v1_client_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8173,7 +8402,7 @@ func (x *ViewChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ViewChanged.ProtoReflect.Descriptor instead.
 func (*ViewChanged) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{103}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ViewChanged) GetConversation() string {
@@ -8202,7 +8431,7 @@ type ContactsChanged struct {
 
 func (x *ContactsChanged) Reset() {
 	*x = ContactsChanged{}
-	mi := &file_stentor_v1_client_proto_msgTypes[104]
+	mi := &file_stentor_v1_client_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8214,7 +8443,7 @@ func (x *ContactsChanged) String() string {
 func (*ContactsChanged) ProtoMessage() {}
 
 func (x *ContactsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[104]
+	mi := &file_stentor_v1_client_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8227,7 +8456,7 @@ func (x *ContactsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContactsChanged.ProtoReflect.Descriptor instead.
 func (*ContactsChanged) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{104}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ContactsChanged) GetContactsVersion() uint64 {
@@ -8255,7 +8484,7 @@ type GoAway struct {
 
 func (x *GoAway) Reset() {
 	*x = GoAway{}
-	mi := &file_stentor_v1_client_proto_msgTypes[105]
+	mi := &file_stentor_v1_client_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8267,7 +8496,7 @@ func (x *GoAway) String() string {
 func (*GoAway) ProtoMessage() {}
 
 func (x *GoAway) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[105]
+	mi := &file_stentor_v1_client_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8280,7 +8509,7 @@ func (x *GoAway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GoAway.ProtoReflect.Descriptor instead.
 func (*GoAway) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{105}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *GoAway) GetReason() string {
@@ -8314,7 +8543,7 @@ type Fatal struct {
 
 func (x *Fatal) Reset() {
 	*x = Fatal{}
-	mi := &file_stentor_v1_client_proto_msgTypes[106]
+	mi := &file_stentor_v1_client_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8326,7 +8555,7 @@ func (x *Fatal) String() string {
 func (*Fatal) ProtoMessage() {}
 
 func (x *Fatal) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[106]
+	mi := &file_stentor_v1_client_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8339,7 +8568,7 @@ func (x *Fatal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fatal.ProtoReflect.Descriptor instead.
 func (*Fatal) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{106}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *Fatal) GetRefusal() *Refusal {
@@ -8358,7 +8587,7 @@ type Pong struct {
 
 func (x *Pong) Reset() {
 	*x = Pong{}
-	mi := &file_stentor_v1_client_proto_msgTypes[107]
+	mi := &file_stentor_v1_client_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8370,7 +8599,7 @@ func (x *Pong) String() string {
 func (*Pong) ProtoMessage() {}
 
 func (x *Pong) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[107]
+	mi := &file_stentor_v1_client_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8383,7 +8612,7 @@ func (x *Pong) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pong.ProtoReflect.Descriptor instead.
 func (*Pong) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{107}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *Pong) GetToken() uint64 {
@@ -8485,7 +8714,14 @@ const file_stentor_v1_client_proto_rawDesc = "" +
 	"\x06Credit\x12\x14\n" +
 	"\x05bytes\x18\x01 \x01(\x04R\x05bytes\"\x1e\n" +
 	"\bActivity\x12\x12\n" +
-	"\x04away\x18\x01 \x01(\bR\x04away\"\x1c\n" +
+	"\x04away\x18\x01 \x01(\bR\x04away\"Y\n" +
+	"\tWatchRoom\x12\"\n" +
+	"\fconversation\x18\x01 \x01(\tR\fconversation\x12\x12\n" +
+	"\x04stop\x18\x02 \x01(\bR\x04stop\x12\x14\n" +
+	"\x05skips\x18\x03 \x01(\bR\x05skips\"I\n" +
+	"\aApplaud\x12\"\n" +
+	"\fconversation\x18\x01 \x01(\tR\fconversation\x12\x1a\n" +
+	"\breaction\x18\x02 \x01(\rR\breaction\"\x1c\n" +
 	"\x04Ping\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x04R\x05token\"\x97\x13\n" +
 	"\aRequest\x12\x0e\n" +
@@ -8922,7 +9158,14 @@ const file_stentor_v1_client_proto_rawDesc = "" +
 	"\rconversations\x18\x01 \x01(\rR\rconversations\"L\n" +
 	"\x0eStreamsDelayed\x12$\n" +
 	"\rconversations\x18\x01 \x03(\tR\rconversations\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\rR\x05count\"\x9c\x01\n" +
+	"\x05count\x18\x02 \x01(\rR\x05count\"_\n" +
+	"\aViewers\x12\"\n" +
+	"\fconversation\x18\x01 \x01(\tR\fconversation\x12\x14\n" +
+	"\x05count\x18\x02 \x01(\rR\x05count\x12\x1a\n" +
+	"\bapplause\x18\x03 \x03(\rR\bapplause\"H\n" +
+	"\aSkipped\x12\"\n" +
+	"\fconversation\x18\x01 \x01(\tR\fconversation\x12\x19\n" +
+	"\bupto_seq\x18\x02 \x01(\x04R\auptoSeq\"\x9c\x01\n" +
 	"\x04Sent\x12\"\n" +
 	"\fconversation\x18\x01 \x01(\tR\fconversation\x12\x17\n" +
 	"\asend_no\x18\x02 \x01(\x04R\x06sendNo\x12\x10\n" +
@@ -9081,7 +9324,7 @@ func file_stentor_v1_client_proto_rawDescGZIP() []byte {
 }
 
 var file_stentor_v1_client_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_stentor_v1_client_proto_msgTypes = make([]protoimpl.MessageInfo, 113)
+var file_stentor_v1_client_proto_msgTypes = make([]protoimpl.MessageInfo, 117)
 var file_stentor_v1_client_proto_goTypes = []any{
 	(PresenceState)(0),               // 0: stentor.v1.PresenceState
 	(*Hello)(nil),                    // 1: stentor.v1.Hello
@@ -9096,257 +9339,261 @@ var file_stentor_v1_client_proto_goTypes = []any{
 	(*Signal)(nil),                   // 10: stentor.v1.Signal
 	(*Credit)(nil),                   // 11: stentor.v1.Credit
 	(*Activity)(nil),                 // 12: stentor.v1.Activity
-	(*Ping)(nil),                     // 13: stentor.v1.Ping
-	(*Request)(nil),                  // 14: stentor.v1.Request
-	(*Rpc)(nil),                      // 15: stentor.v1.Rpc
-	(*GetPresenceRequest)(nil),       // 16: stentor.v1.GetPresenceRequest
-	(*GetPresenceResponse)(nil),      // 17: stentor.v1.GetPresenceResponse
-	(*UserPresence)(nil),             // 18: stentor.v1.UserPresence
-	(*SetPresenceRequest)(nil),       // 19: stentor.v1.SetPresenceRequest
-	(*SetPresenceResponse)(nil),      // 20: stentor.v1.SetPresenceResponse
-	(*HistoryRequest)(nil),           // 21: stentor.v1.HistoryRequest
-	(*CreateRequest)(nil),            // 22: stentor.v1.CreateRequest
-	(*ParticipantRequest)(nil),       // 23: stentor.v1.ParticipantRequest
-	(*ReactRequest)(nil),             // 24: stentor.v1.ReactRequest
-	(*EditRequest)(nil),              // 25: stentor.v1.EditRequest
-	(*DeleteRequest)(nil),            // 26: stentor.v1.DeleteRequest
-	(*PinRequest)(nil),               // 27: stentor.v1.PinRequest
-	(*VoteRequest)(nil),              // 28: stentor.v1.VoteRequest
-	(*EndPollRequest)(nil),           // 29: stentor.v1.EndPollRequest
-	(*UpdateRequest)(nil),            // 30: stentor.v1.UpdateRequest
-	(*ReadThreadRequest)(nil),        // 31: stentor.v1.ReadThreadRequest
-	(*ReadThreadResponse)(nil),       // 32: stentor.v1.ReadThreadResponse
-	(*CountReceiptsRequest)(nil),     // 33: stentor.v1.CountReceiptsRequest
-	(*CountReceiptsResponse)(nil),    // 34: stentor.v1.CountReceiptsResponse
-	(*ReceiptCount)(nil),             // 35: stentor.v1.ReceiptCount
-	(*ScheduleRequest)(nil),          // 36: stentor.v1.ScheduleRequest
-	(*ScheduleResponse)(nil),         // 37: stentor.v1.ScheduleResponse
-	(*UnscheduleRequest)(nil),        // 38: stentor.v1.UnscheduleRequest
-	(*UnscheduleResponse)(nil),       // 39: stentor.v1.UnscheduleResponse
-	(*ListScheduledRequest)(nil),     // 40: stentor.v1.ListScheduledRequest
-	(*ListScheduledResponse)(nil),    // 41: stentor.v1.ListScheduledResponse
-	(*ScheduledMessage)(nil),         // 42: stentor.v1.ScheduledMessage
-	(*UpdateResponse)(nil),           // 43: stentor.v1.UpdateResponse
-	(*RelateResponse)(nil),           // 44: stentor.v1.RelateResponse
-	(*ShowRequest)(nil),              // 45: stentor.v1.ShowRequest
-	(*ListRequest)(nil),              // 46: stentor.v1.ListRequest
-	(*SendStateRequest)(nil),         // 47: stentor.v1.SendStateRequest
-	(*ListParticipantsRequest)(nil),  // 48: stentor.v1.ListParticipantsRequest
-	(*ListParticipantsResponse)(nil), // 49: stentor.v1.ListParticipantsResponse
-	(*SetPermissionsRequest)(nil),    // 50: stentor.v1.SetPermissionsRequest
-	(*RestrictRequest)(nil),          // 51: stentor.v1.RestrictRequest
-	(*ListBansRequest)(nil),          // 52: stentor.v1.ListBansRequest
-	(*ListBansResponse)(nil),         // 53: stentor.v1.ListBansResponse
-	(*Ban)(nil),                      // 54: stentor.v1.Ban
-	(*CreateLinkRequest)(nil),        // 55: stentor.v1.CreateLinkRequest
-	(*CreateLinkResponse)(nil),       // 56: stentor.v1.CreateLinkResponse
-	(*ListLinksRequest)(nil),         // 57: stentor.v1.ListLinksRequest
-	(*ListLinksResponse)(nil),        // 58: stentor.v1.ListLinksResponse
-	(*RevokeLinkRequest)(nil),        // 59: stentor.v1.RevokeLinkRequest
-	(*JoinRequest)(nil),              // 60: stentor.v1.JoinRequest
-	(*JoinResponse)(nil),             // 61: stentor.v1.JoinResponse
-	(*ListApplicantsRequest)(nil),    // 62: stentor.v1.ListApplicantsRequest
-	(*ListApplicantsResponse)(nil),   // 63: stentor.v1.ListApplicantsResponse
-	(*Applicant)(nil),                // 64: stentor.v1.Applicant
-	(*AnswerApplicantRequest)(nil),   // 65: stentor.v1.AnswerApplicantRequest
-	(*ExplainRequest)(nil),           // 66: stentor.v1.ExplainRequest
-	(*ExplainResponse)(nil),          // 67: stentor.v1.ExplainResponse
-	(*Explanation)(nil),              // 68: stentor.v1.Explanation
-	(*Profile)(nil),                  // 69: stentor.v1.Profile
-	(*UpdateProfileRequest)(nil),     // 70: stentor.v1.UpdateProfileRequest
-	(*UpdateProfileResponse)(nil),    // 71: stentor.v1.UpdateProfileResponse
-	(*GetProfilesRequest)(nil),       // 72: stentor.v1.GetProfilesRequest
-	(*GetProfilesResponse)(nil),      // 73: stentor.v1.GetProfilesResponse
-	(*UserProfile)(nil),              // 74: stentor.v1.UserProfile
-	(*SetViewRequest)(nil),           // 75: stentor.v1.SetViewRequest
-	(*SetViewResponse)(nil),          // 76: stentor.v1.SetViewResponse
-	(*BlockRequest)(nil),             // 77: stentor.v1.BlockRequest
-	(*BlockResponse)(nil),            // 78: stentor.v1.BlockResponse
-	(*ListBlockedRequest)(nil),       // 79: stentor.v1.ListBlockedRequest
-	(*ListBlockedResponse)(nil),      // 80: stentor.v1.ListBlockedResponse
-	(*Welcome)(nil),                  // 81: stentor.v1.Welcome
-	(*Events)(nil),                   // 82: stentor.v1.Events
-	(*ConversationState)(nil),        // 83: stentor.v1.ConversationState
-	(*UpToDate)(nil),                 // 84: stentor.v1.UpToDate
-	(*StreamsDelayed)(nil),           // 85: stentor.v1.StreamsDelayed
-	(*Sent)(nil),                     // 86: stentor.v1.Sent
-	(*SendRefused)(nil),              // 87: stentor.v1.SendRefused
-	(*Response)(nil),                 // 88: stentor.v1.Response
-	(*HistoryResponse)(nil),          // 89: stentor.v1.HistoryResponse
-	(*Related)(nil),                  // 90: stentor.v1.Related
-	(*CreateResponse)(nil),           // 91: stentor.v1.CreateResponse
-	(*ParticipantResponse)(nil),      // 92: stentor.v1.ParticipantResponse
-	(*ListResponse)(nil),             // 93: stentor.v1.ListResponse
-	(*SendStateResponse)(nil),        // 94: stentor.v1.SendStateResponse
-	(*CursorsMoved)(nil),             // 95: stentor.v1.CursorsMoved
-	(*CursorRefused)(nil),            // 96: stentor.v1.CursorRefused
-	(*Signaled)(nil),                 // 97: stentor.v1.Signaled
-	(*SignalRefused)(nil),            // 98: stentor.v1.SignalRefused
-	(*Received)(nil),                 // 99: stentor.v1.Received
-	(*ReceivedPosition)(nil),         // 100: stentor.v1.ReceivedPosition
-	(*Expired)(nil),                  // 101: stentor.v1.Expired
-	(*PresenceChanged)(nil),          // 102: stentor.v1.PresenceChanged
-	(*ProfilesChanged)(nil),          // 103: stentor.v1.ProfilesChanged
-	(*ViewChanged)(nil),              // 104: stentor.v1.ViewChanged
-	(*ContactsChanged)(nil),          // 105: stentor.v1.ContactsChanged
-	(*GoAway)(nil),                   // 106: stentor.v1.GoAway
-	(*Fatal)(nil),                    // 107: stentor.v1.Fatal
-	(*Pong)(nil),                     // 108: stentor.v1.Pong
-	nil,                              // 109: stentor.v1.Send.FieldsEntry
-	nil,                              // 110: stentor.v1.CreateRequest.RolesEntry
-	nil,                              // 111: stentor.v1.EditRequest.FieldsEntry
-	nil,                              // 112: stentor.v1.ScheduledMessage.FieldsEntry
-	nil,                              // 113: stentor.v1.Profile.FieldsEntry
-	(EventKind)(0),                   // 114: stentor.v1.EventKind
-	(*TextEntity)(nil),               // 115: stentor.v1.TextEntity
-	(ConversationKind)(0),            // 116: stentor.v1.ConversationKind
-	(*Details)(nil),                  // 117: stentor.v1.Details
-	(*Permissions)(nil),              // 118: stentor.v1.Permissions
-	(Role)(0),                        // 119: stentor.v1.Role
-	(*Participant)(nil),              // 120: stentor.v1.Participant
-	(Restriction)(0),                 // 121: stentor.v1.Restriction
-	(*JoinLink)(nil),                 // 122: stentor.v1.JoinLink
-	(Permission)(0),                  // 123: stentor.v1.Permission
-	(*Refusal)(nil),                  // 124: stentor.v1.Refusal
-	(EncryptionMode)(0),              // 125: stentor.v1.EncryptionMode
-	(*Item)(nil),                     // 126: stentor.v1.Item
-	(*Conversation)(nil),             // 127: stentor.v1.Conversation
-	(*Event)(nil),                    // 128: stentor.v1.Event
-	(*Reaction)(nil),                 // 129: stentor.v1.Reaction
-	(*PollResult)(nil),               // 130: stentor.v1.PollResult
-	(*ConversationView)(nil),         // 131: stentor.v1.ConversationView
+	(*WatchRoom)(nil),                // 13: stentor.v1.WatchRoom
+	(*Applaud)(nil),                  // 14: stentor.v1.Applaud
+	(*Ping)(nil),                     // 15: stentor.v1.Ping
+	(*Request)(nil),                  // 16: stentor.v1.Request
+	(*Rpc)(nil),                      // 17: stentor.v1.Rpc
+	(*GetPresenceRequest)(nil),       // 18: stentor.v1.GetPresenceRequest
+	(*GetPresenceResponse)(nil),      // 19: stentor.v1.GetPresenceResponse
+	(*UserPresence)(nil),             // 20: stentor.v1.UserPresence
+	(*SetPresenceRequest)(nil),       // 21: stentor.v1.SetPresenceRequest
+	(*SetPresenceResponse)(nil),      // 22: stentor.v1.SetPresenceResponse
+	(*HistoryRequest)(nil),           // 23: stentor.v1.HistoryRequest
+	(*CreateRequest)(nil),            // 24: stentor.v1.CreateRequest
+	(*ParticipantRequest)(nil),       // 25: stentor.v1.ParticipantRequest
+	(*ReactRequest)(nil),             // 26: stentor.v1.ReactRequest
+	(*EditRequest)(nil),              // 27: stentor.v1.EditRequest
+	(*DeleteRequest)(nil),            // 28: stentor.v1.DeleteRequest
+	(*PinRequest)(nil),               // 29: stentor.v1.PinRequest
+	(*VoteRequest)(nil),              // 30: stentor.v1.VoteRequest
+	(*EndPollRequest)(nil),           // 31: stentor.v1.EndPollRequest
+	(*UpdateRequest)(nil),            // 32: stentor.v1.UpdateRequest
+	(*ReadThreadRequest)(nil),        // 33: stentor.v1.ReadThreadRequest
+	(*ReadThreadResponse)(nil),       // 34: stentor.v1.ReadThreadResponse
+	(*CountReceiptsRequest)(nil),     // 35: stentor.v1.CountReceiptsRequest
+	(*CountReceiptsResponse)(nil),    // 36: stentor.v1.CountReceiptsResponse
+	(*ReceiptCount)(nil),             // 37: stentor.v1.ReceiptCount
+	(*ScheduleRequest)(nil),          // 38: stentor.v1.ScheduleRequest
+	(*ScheduleResponse)(nil),         // 39: stentor.v1.ScheduleResponse
+	(*UnscheduleRequest)(nil),        // 40: stentor.v1.UnscheduleRequest
+	(*UnscheduleResponse)(nil),       // 41: stentor.v1.UnscheduleResponse
+	(*ListScheduledRequest)(nil),     // 42: stentor.v1.ListScheduledRequest
+	(*ListScheduledResponse)(nil),    // 43: stentor.v1.ListScheduledResponse
+	(*ScheduledMessage)(nil),         // 44: stentor.v1.ScheduledMessage
+	(*UpdateResponse)(nil),           // 45: stentor.v1.UpdateResponse
+	(*RelateResponse)(nil),           // 46: stentor.v1.RelateResponse
+	(*ShowRequest)(nil),              // 47: stentor.v1.ShowRequest
+	(*ListRequest)(nil),              // 48: stentor.v1.ListRequest
+	(*SendStateRequest)(nil),         // 49: stentor.v1.SendStateRequest
+	(*ListParticipantsRequest)(nil),  // 50: stentor.v1.ListParticipantsRequest
+	(*ListParticipantsResponse)(nil), // 51: stentor.v1.ListParticipantsResponse
+	(*SetPermissionsRequest)(nil),    // 52: stentor.v1.SetPermissionsRequest
+	(*RestrictRequest)(nil),          // 53: stentor.v1.RestrictRequest
+	(*ListBansRequest)(nil),          // 54: stentor.v1.ListBansRequest
+	(*ListBansResponse)(nil),         // 55: stentor.v1.ListBansResponse
+	(*Ban)(nil),                      // 56: stentor.v1.Ban
+	(*CreateLinkRequest)(nil),        // 57: stentor.v1.CreateLinkRequest
+	(*CreateLinkResponse)(nil),       // 58: stentor.v1.CreateLinkResponse
+	(*ListLinksRequest)(nil),         // 59: stentor.v1.ListLinksRequest
+	(*ListLinksResponse)(nil),        // 60: stentor.v1.ListLinksResponse
+	(*RevokeLinkRequest)(nil),        // 61: stentor.v1.RevokeLinkRequest
+	(*JoinRequest)(nil),              // 62: stentor.v1.JoinRequest
+	(*JoinResponse)(nil),             // 63: stentor.v1.JoinResponse
+	(*ListApplicantsRequest)(nil),    // 64: stentor.v1.ListApplicantsRequest
+	(*ListApplicantsResponse)(nil),   // 65: stentor.v1.ListApplicantsResponse
+	(*Applicant)(nil),                // 66: stentor.v1.Applicant
+	(*AnswerApplicantRequest)(nil),   // 67: stentor.v1.AnswerApplicantRequest
+	(*ExplainRequest)(nil),           // 68: stentor.v1.ExplainRequest
+	(*ExplainResponse)(nil),          // 69: stentor.v1.ExplainResponse
+	(*Explanation)(nil),              // 70: stentor.v1.Explanation
+	(*Profile)(nil),                  // 71: stentor.v1.Profile
+	(*UpdateProfileRequest)(nil),     // 72: stentor.v1.UpdateProfileRequest
+	(*UpdateProfileResponse)(nil),    // 73: stentor.v1.UpdateProfileResponse
+	(*GetProfilesRequest)(nil),       // 74: stentor.v1.GetProfilesRequest
+	(*GetProfilesResponse)(nil),      // 75: stentor.v1.GetProfilesResponse
+	(*UserProfile)(nil),              // 76: stentor.v1.UserProfile
+	(*SetViewRequest)(nil),           // 77: stentor.v1.SetViewRequest
+	(*SetViewResponse)(nil),          // 78: stentor.v1.SetViewResponse
+	(*BlockRequest)(nil),             // 79: stentor.v1.BlockRequest
+	(*BlockResponse)(nil),            // 80: stentor.v1.BlockResponse
+	(*ListBlockedRequest)(nil),       // 81: stentor.v1.ListBlockedRequest
+	(*ListBlockedResponse)(nil),      // 82: stentor.v1.ListBlockedResponse
+	(*Welcome)(nil),                  // 83: stentor.v1.Welcome
+	(*Events)(nil),                   // 84: stentor.v1.Events
+	(*ConversationState)(nil),        // 85: stentor.v1.ConversationState
+	(*UpToDate)(nil),                 // 86: stentor.v1.UpToDate
+	(*StreamsDelayed)(nil),           // 87: stentor.v1.StreamsDelayed
+	(*Viewers)(nil),                  // 88: stentor.v1.Viewers
+	(*Skipped)(nil),                  // 89: stentor.v1.Skipped
+	(*Sent)(nil),                     // 90: stentor.v1.Sent
+	(*SendRefused)(nil),              // 91: stentor.v1.SendRefused
+	(*Response)(nil),                 // 92: stentor.v1.Response
+	(*HistoryResponse)(nil),          // 93: stentor.v1.HistoryResponse
+	(*Related)(nil),                  // 94: stentor.v1.Related
+	(*CreateResponse)(nil),           // 95: stentor.v1.CreateResponse
+	(*ParticipantResponse)(nil),      // 96: stentor.v1.ParticipantResponse
+	(*ListResponse)(nil),             // 97: stentor.v1.ListResponse
+	(*SendStateResponse)(nil),        // 98: stentor.v1.SendStateResponse
+	(*CursorsMoved)(nil),             // 99: stentor.v1.CursorsMoved
+	(*CursorRefused)(nil),            // 100: stentor.v1.CursorRefused
+	(*Signaled)(nil),                 // 101: stentor.v1.Signaled
+	(*SignalRefused)(nil),            // 102: stentor.v1.SignalRefused
+	(*Received)(nil),                 // 103: stentor.v1.Received
+	(*ReceivedPosition)(nil),         // 104: stentor.v1.ReceivedPosition
+	(*Expired)(nil),                  // 105: stentor.v1.Expired
+	(*PresenceChanged)(nil),          // 106: stentor.v1.PresenceChanged
+	(*ProfilesChanged)(nil),          // 107: stentor.v1.ProfilesChanged
+	(*ViewChanged)(nil),              // 108: stentor.v1.ViewChanged
+	(*ContactsChanged)(nil),          // 109: stentor.v1.ContactsChanged
+	(*GoAway)(nil),                   // 110: stentor.v1.GoAway
+	(*Fatal)(nil),                    // 111: stentor.v1.Fatal
+	(*Pong)(nil),                     // 112: stentor.v1.Pong
+	nil,                              // 113: stentor.v1.Send.FieldsEntry
+	nil,                              // 114: stentor.v1.CreateRequest.RolesEntry
+	nil,                              // 115: stentor.v1.EditRequest.FieldsEntry
+	nil,                              // 116: stentor.v1.ScheduledMessage.FieldsEntry
+	nil,                              // 117: stentor.v1.Profile.FieldsEntry
+	(EventKind)(0),                   // 118: stentor.v1.EventKind
+	(*TextEntity)(nil),               // 119: stentor.v1.TextEntity
+	(ConversationKind)(0),            // 120: stentor.v1.ConversationKind
+	(*Details)(nil),                  // 121: stentor.v1.Details
+	(*Permissions)(nil),              // 122: stentor.v1.Permissions
+	(Role)(0),                        // 123: stentor.v1.Role
+	(*Participant)(nil),              // 124: stentor.v1.Participant
+	(Restriction)(0),                 // 125: stentor.v1.Restriction
+	(*JoinLink)(nil),                 // 126: stentor.v1.JoinLink
+	(Permission)(0),                  // 127: stentor.v1.Permission
+	(*Refusal)(nil),                  // 128: stentor.v1.Refusal
+	(EncryptionMode)(0),              // 129: stentor.v1.EncryptionMode
+	(*Item)(nil),                     // 130: stentor.v1.Item
+	(*Conversation)(nil),             // 131: stentor.v1.Conversation
+	(*Event)(nil),                    // 132: stentor.v1.Event
+	(*Reaction)(nil),                 // 133: stentor.v1.Reaction
+	(*PollResult)(nil),               // 134: stentor.v1.PollResult
+	(*ConversationView)(nil),         // 135: stentor.v1.ConversationView
 }
 var file_stentor_v1_client_proto_depIdxs = []int32{
 	2,   // 0: stentor.v1.Resume.delivered:type_name -> stentor.v1.Cursor
-	114, // 1: stentor.v1.Send.kind:type_name -> stentor.v1.EventKind
-	115, // 2: stentor.v1.Send.entities:type_name -> stentor.v1.TextEntity
-	109, // 3: stentor.v1.Send.fields:type_name -> stentor.v1.Send.FieldsEntry
+	118, // 1: stentor.v1.Send.kind:type_name -> stentor.v1.EventKind
+	119, // 2: stentor.v1.Send.entities:type_name -> stentor.v1.TextEntity
+	113, // 3: stentor.v1.Send.fields:type_name -> stentor.v1.Send.FieldsEntry
 	8,   // 4: stentor.v1.SendRun.items:type_name -> stentor.v1.SendItem
-	114, // 5: stentor.v1.SendItem.kind:type_name -> stentor.v1.EventKind
+	118, // 5: stentor.v1.SendItem.kind:type_name -> stentor.v1.EventKind
 	2,   // 6: stentor.v1.MoveCursors.delivered:type_name -> stentor.v1.Cursor
 	2,   // 7: stentor.v1.MoveCursors.read:type_name -> stentor.v1.Cursor
-	21,  // 8: stentor.v1.Request.history:type_name -> stentor.v1.HistoryRequest
-	22,  // 9: stentor.v1.Request.create:type_name -> stentor.v1.CreateRequest
-	23,  // 10: stentor.v1.Request.add:type_name -> stentor.v1.ParticipantRequest
-	23,  // 11: stentor.v1.Request.remove:type_name -> stentor.v1.ParticipantRequest
-	45,  // 12: stentor.v1.Request.show:type_name -> stentor.v1.ShowRequest
-	46,  // 13: stentor.v1.Request.list:type_name -> stentor.v1.ListRequest
-	47,  // 14: stentor.v1.Request.send_state:type_name -> stentor.v1.SendStateRequest
-	16,  // 15: stentor.v1.Request.get_presence:type_name -> stentor.v1.GetPresenceRequest
-	19,  // 16: stentor.v1.Request.set_presence:type_name -> stentor.v1.SetPresenceRequest
-	16,  // 17: stentor.v1.Request.watch_presence:type_name -> stentor.v1.GetPresenceRequest
-	24,  // 18: stentor.v1.Request.react:type_name -> stentor.v1.ReactRequest
-	25,  // 19: stentor.v1.Request.edit:type_name -> stentor.v1.EditRequest
-	26,  // 20: stentor.v1.Request.delete:type_name -> stentor.v1.DeleteRequest
-	27,  // 21: stentor.v1.Request.pin:type_name -> stentor.v1.PinRequest
-	28,  // 22: stentor.v1.Request.vote:type_name -> stentor.v1.VoteRequest
-	29,  // 23: stentor.v1.Request.end_poll:type_name -> stentor.v1.EndPollRequest
-	30,  // 24: stentor.v1.Request.update:type_name -> stentor.v1.UpdateRequest
-	36,  // 25: stentor.v1.Request.schedule:type_name -> stentor.v1.ScheduleRequest
-	38,  // 26: stentor.v1.Request.unschedule:type_name -> stentor.v1.UnscheduleRequest
-	40,  // 27: stentor.v1.Request.scheduled:type_name -> stentor.v1.ListScheduledRequest
-	48,  // 28: stentor.v1.Request.participants:type_name -> stentor.v1.ListParticipantsRequest
-	70,  // 29: stentor.v1.Request.update_profile:type_name -> stentor.v1.UpdateProfileRequest
-	72,  // 30: stentor.v1.Request.get_profiles:type_name -> stentor.v1.GetProfilesRequest
-	75,  // 31: stentor.v1.Request.set_view:type_name -> stentor.v1.SetViewRequest
-	77,  // 32: stentor.v1.Request.block:type_name -> stentor.v1.BlockRequest
-	79,  // 33: stentor.v1.Request.list_blocked:type_name -> stentor.v1.ListBlockedRequest
-	50,  // 34: stentor.v1.Request.set_permissions:type_name -> stentor.v1.SetPermissionsRequest
-	51,  // 35: stentor.v1.Request.restrict:type_name -> stentor.v1.RestrictRequest
-	52,  // 36: stentor.v1.Request.list_bans:type_name -> stentor.v1.ListBansRequest
-	55,  // 37: stentor.v1.Request.create_link:type_name -> stentor.v1.CreateLinkRequest
-	57,  // 38: stentor.v1.Request.list_links:type_name -> stentor.v1.ListLinksRequest
-	59,  // 39: stentor.v1.Request.revoke_link:type_name -> stentor.v1.RevokeLinkRequest
-	60,  // 40: stentor.v1.Request.join:type_name -> stentor.v1.JoinRequest
-	62,  // 41: stentor.v1.Request.list_applicants:type_name -> stentor.v1.ListApplicantsRequest
-	65,  // 42: stentor.v1.Request.answer_applicant:type_name -> stentor.v1.AnswerApplicantRequest
-	66,  // 43: stentor.v1.Request.explain:type_name -> stentor.v1.ExplainRequest
-	31,  // 44: stentor.v1.Request.read_thread:type_name -> stentor.v1.ReadThreadRequest
-	33,  // 45: stentor.v1.Request.count_receipts:type_name -> stentor.v1.CountReceiptsRequest
-	23,  // 46: stentor.v1.Request.change_role:type_name -> stentor.v1.ParticipantRequest
-	15,  // 47: stentor.v1.Request.rpc:type_name -> stentor.v1.Rpc
-	18,  // 48: stentor.v1.GetPresenceResponse.users:type_name -> stentor.v1.UserPresence
+	23,  // 8: stentor.v1.Request.history:type_name -> stentor.v1.HistoryRequest
+	24,  // 9: stentor.v1.Request.create:type_name -> stentor.v1.CreateRequest
+	25,  // 10: stentor.v1.Request.add:type_name -> stentor.v1.ParticipantRequest
+	25,  // 11: stentor.v1.Request.remove:type_name -> stentor.v1.ParticipantRequest
+	47,  // 12: stentor.v1.Request.show:type_name -> stentor.v1.ShowRequest
+	48,  // 13: stentor.v1.Request.list:type_name -> stentor.v1.ListRequest
+	49,  // 14: stentor.v1.Request.send_state:type_name -> stentor.v1.SendStateRequest
+	18,  // 15: stentor.v1.Request.get_presence:type_name -> stentor.v1.GetPresenceRequest
+	21,  // 16: stentor.v1.Request.set_presence:type_name -> stentor.v1.SetPresenceRequest
+	18,  // 17: stentor.v1.Request.watch_presence:type_name -> stentor.v1.GetPresenceRequest
+	26,  // 18: stentor.v1.Request.react:type_name -> stentor.v1.ReactRequest
+	27,  // 19: stentor.v1.Request.edit:type_name -> stentor.v1.EditRequest
+	28,  // 20: stentor.v1.Request.delete:type_name -> stentor.v1.DeleteRequest
+	29,  // 21: stentor.v1.Request.pin:type_name -> stentor.v1.PinRequest
+	30,  // 22: stentor.v1.Request.vote:type_name -> stentor.v1.VoteRequest
+	31,  // 23: stentor.v1.Request.end_poll:type_name -> stentor.v1.EndPollRequest
+	32,  // 24: stentor.v1.Request.update:type_name -> stentor.v1.UpdateRequest
+	38,  // 25: stentor.v1.Request.schedule:type_name -> stentor.v1.ScheduleRequest
+	40,  // 26: stentor.v1.Request.unschedule:type_name -> stentor.v1.UnscheduleRequest
+	42,  // 27: stentor.v1.Request.scheduled:type_name -> stentor.v1.ListScheduledRequest
+	50,  // 28: stentor.v1.Request.participants:type_name -> stentor.v1.ListParticipantsRequest
+	72,  // 29: stentor.v1.Request.update_profile:type_name -> stentor.v1.UpdateProfileRequest
+	74,  // 30: stentor.v1.Request.get_profiles:type_name -> stentor.v1.GetProfilesRequest
+	77,  // 31: stentor.v1.Request.set_view:type_name -> stentor.v1.SetViewRequest
+	79,  // 32: stentor.v1.Request.block:type_name -> stentor.v1.BlockRequest
+	81,  // 33: stentor.v1.Request.list_blocked:type_name -> stentor.v1.ListBlockedRequest
+	52,  // 34: stentor.v1.Request.set_permissions:type_name -> stentor.v1.SetPermissionsRequest
+	53,  // 35: stentor.v1.Request.restrict:type_name -> stentor.v1.RestrictRequest
+	54,  // 36: stentor.v1.Request.list_bans:type_name -> stentor.v1.ListBansRequest
+	57,  // 37: stentor.v1.Request.create_link:type_name -> stentor.v1.CreateLinkRequest
+	59,  // 38: stentor.v1.Request.list_links:type_name -> stentor.v1.ListLinksRequest
+	61,  // 39: stentor.v1.Request.revoke_link:type_name -> stentor.v1.RevokeLinkRequest
+	62,  // 40: stentor.v1.Request.join:type_name -> stentor.v1.JoinRequest
+	64,  // 41: stentor.v1.Request.list_applicants:type_name -> stentor.v1.ListApplicantsRequest
+	67,  // 42: stentor.v1.Request.answer_applicant:type_name -> stentor.v1.AnswerApplicantRequest
+	68,  // 43: stentor.v1.Request.explain:type_name -> stentor.v1.ExplainRequest
+	33,  // 44: stentor.v1.Request.read_thread:type_name -> stentor.v1.ReadThreadRequest
+	35,  // 45: stentor.v1.Request.count_receipts:type_name -> stentor.v1.CountReceiptsRequest
+	25,  // 46: stentor.v1.Request.change_role:type_name -> stentor.v1.ParticipantRequest
+	17,  // 47: stentor.v1.Request.rpc:type_name -> stentor.v1.Rpc
+	20,  // 48: stentor.v1.GetPresenceResponse.users:type_name -> stentor.v1.UserPresence
 	0,   // 49: stentor.v1.UserPresence.state:type_name -> stentor.v1.PresenceState
 	0,   // 50: stentor.v1.SetPresenceRequest.state:type_name -> stentor.v1.PresenceState
-	116, // 51: stentor.v1.CreateRequest.kind:type_name -> stentor.v1.ConversationKind
-	110, // 52: stentor.v1.CreateRequest.roles:type_name -> stentor.v1.CreateRequest.RolesEntry
-	117, // 53: stentor.v1.CreateRequest.details:type_name -> stentor.v1.Details
-	118, // 54: stentor.v1.CreateRequest.permissions:type_name -> stentor.v1.Permissions
-	119, // 55: stentor.v1.ParticipantRequest.role:type_name -> stentor.v1.Role
-	115, // 56: stentor.v1.EditRequest.entities:type_name -> stentor.v1.TextEntity
-	111, // 57: stentor.v1.EditRequest.fields:type_name -> stentor.v1.EditRequest.FieldsEntry
-	117, // 58: stentor.v1.UpdateRequest.details:type_name -> stentor.v1.Details
-	35,  // 59: stentor.v1.CountReceiptsResponse.counts:type_name -> stentor.v1.ReceiptCount
+	120, // 51: stentor.v1.CreateRequest.kind:type_name -> stentor.v1.ConversationKind
+	114, // 52: stentor.v1.CreateRequest.roles:type_name -> stentor.v1.CreateRequest.RolesEntry
+	121, // 53: stentor.v1.CreateRequest.details:type_name -> stentor.v1.Details
+	122, // 54: stentor.v1.CreateRequest.permissions:type_name -> stentor.v1.Permissions
+	123, // 55: stentor.v1.ParticipantRequest.role:type_name -> stentor.v1.Role
+	119, // 56: stentor.v1.EditRequest.entities:type_name -> stentor.v1.TextEntity
+	115, // 57: stentor.v1.EditRequest.fields:type_name -> stentor.v1.EditRequest.FieldsEntry
+	121, // 58: stentor.v1.UpdateRequest.details:type_name -> stentor.v1.Details
+	37,  // 59: stentor.v1.CountReceiptsResponse.counts:type_name -> stentor.v1.ReceiptCount
 	6,   // 60: stentor.v1.ScheduleRequest.message:type_name -> stentor.v1.Send
-	42,  // 61: stentor.v1.ListScheduledResponse.messages:type_name -> stentor.v1.ScheduledMessage
-	114, // 62: stentor.v1.ScheduledMessage.kind:type_name -> stentor.v1.EventKind
-	115, // 63: stentor.v1.ScheduledMessage.entities:type_name -> stentor.v1.TextEntity
-	112, // 64: stentor.v1.ScheduledMessage.fields:type_name -> stentor.v1.ScheduledMessage.FieldsEntry
-	120, // 65: stentor.v1.ListParticipantsResponse.participants:type_name -> stentor.v1.Participant
-	118, // 66: stentor.v1.SetPermissionsRequest.permissions:type_name -> stentor.v1.Permissions
-	121, // 67: stentor.v1.RestrictRequest.restriction:type_name -> stentor.v1.Restriction
-	54,  // 68: stentor.v1.ListBansResponse.bans:type_name -> stentor.v1.Ban
-	122, // 69: stentor.v1.CreateLinkResponse.link:type_name -> stentor.v1.JoinLink
-	122, // 70: stentor.v1.ListLinksResponse.links:type_name -> stentor.v1.JoinLink
-	64,  // 71: stentor.v1.ListApplicantsResponse.applicants:type_name -> stentor.v1.Applicant
-	119, // 72: stentor.v1.ExplainResponse.role:type_name -> stentor.v1.Role
-	68,  // 73: stentor.v1.ExplainResponse.explanations:type_name -> stentor.v1.Explanation
-	123, // 74: stentor.v1.Explanation.permission:type_name -> stentor.v1.Permission
-	119, // 75: stentor.v1.Explanation.needed:type_name -> stentor.v1.Role
-	124, // 76: stentor.v1.Explanation.refusal:type_name -> stentor.v1.Refusal
-	113, // 77: stentor.v1.Profile.fields:type_name -> stentor.v1.Profile.FieldsEntry
-	69,  // 78: stentor.v1.UpdateProfileRequest.profile:type_name -> stentor.v1.Profile
-	74,  // 79: stentor.v1.GetProfilesResponse.profiles:type_name -> stentor.v1.UserProfile
-	69,  // 80: stentor.v1.UserProfile.profile:type_name -> stentor.v1.Profile
-	125, // 81: stentor.v1.Welcome.encryption:type_name -> stentor.v1.EncryptionMode
-	126, // 82: stentor.v1.Events.items:type_name -> stentor.v1.Item
-	124, // 83: stentor.v1.ConversationState.refusal:type_name -> stentor.v1.Refusal
-	100, // 84: stentor.v1.ConversationState.told:type_name -> stentor.v1.ReceivedPosition
-	124, // 85: stentor.v1.SendRefused.refusal:type_name -> stentor.v1.Refusal
-	124, // 86: stentor.v1.Response.refusal:type_name -> stentor.v1.Refusal
-	89,  // 87: stentor.v1.Response.history:type_name -> stentor.v1.HistoryResponse
-	91,  // 88: stentor.v1.Response.create:type_name -> stentor.v1.CreateResponse
-	92,  // 89: stentor.v1.Response.participant:type_name -> stentor.v1.ParticipantResponse
-	127, // 90: stentor.v1.Response.show:type_name -> stentor.v1.Conversation
-	93,  // 91: stentor.v1.Response.list:type_name -> stentor.v1.ListResponse
-	94,  // 92: stentor.v1.Response.send_state:type_name -> stentor.v1.SendStateResponse
-	17,  // 93: stentor.v1.Response.presence:type_name -> stentor.v1.GetPresenceResponse
-	20,  // 94: stentor.v1.Response.presence_set:type_name -> stentor.v1.SetPresenceResponse
-	44,  // 95: stentor.v1.Response.related:type_name -> stentor.v1.RelateResponse
-	43,  // 96: stentor.v1.Response.updated:type_name -> stentor.v1.UpdateResponse
-	37,  // 97: stentor.v1.Response.scheduled:type_name -> stentor.v1.ScheduleResponse
-	39,  // 98: stentor.v1.Response.unscheduled:type_name -> stentor.v1.UnscheduleResponse
-	41,  // 99: stentor.v1.Response.scheduled_messages:type_name -> stentor.v1.ListScheduledResponse
-	49,  // 100: stentor.v1.Response.participants:type_name -> stentor.v1.ListParticipantsResponse
-	71,  // 101: stentor.v1.Response.profile_updated:type_name -> stentor.v1.UpdateProfileResponse
-	73,  // 102: stentor.v1.Response.profiles:type_name -> stentor.v1.GetProfilesResponse
-	76,  // 103: stentor.v1.Response.view_set:type_name -> stentor.v1.SetViewResponse
-	78,  // 104: stentor.v1.Response.block_set:type_name -> stentor.v1.BlockResponse
-	80,  // 105: stentor.v1.Response.blocked:type_name -> stentor.v1.ListBlockedResponse
-	53,  // 106: stentor.v1.Response.bans:type_name -> stentor.v1.ListBansResponse
-	56,  // 107: stentor.v1.Response.link:type_name -> stentor.v1.CreateLinkResponse
-	58,  // 108: stentor.v1.Response.links:type_name -> stentor.v1.ListLinksResponse
-	61,  // 109: stentor.v1.Response.joined:type_name -> stentor.v1.JoinResponse
-	63,  // 110: stentor.v1.Response.applicants:type_name -> stentor.v1.ListApplicantsResponse
-	67,  // 111: stentor.v1.Response.explained:type_name -> stentor.v1.ExplainResponse
-	32,  // 112: stentor.v1.Response.thread_read:type_name -> stentor.v1.ReadThreadResponse
-	34,  // 113: stentor.v1.Response.receipts:type_name -> stentor.v1.CountReceiptsResponse
-	126, // 114: stentor.v1.HistoryResponse.items:type_name -> stentor.v1.Item
-	128, // 115: stentor.v1.HistoryResponse.events:type_name -> stentor.v1.Event
-	90,  // 116: stentor.v1.HistoryResponse.related:type_name -> stentor.v1.Related
-	129, // 117: stentor.v1.Related.reactions:type_name -> stentor.v1.Reaction
-	130, // 118: stentor.v1.Related.poll:type_name -> stentor.v1.PollResult
-	127, // 119: stentor.v1.ListResponse.conversations:type_name -> stentor.v1.Conversation
+	44,  // 61: stentor.v1.ListScheduledResponse.messages:type_name -> stentor.v1.ScheduledMessage
+	118, // 62: stentor.v1.ScheduledMessage.kind:type_name -> stentor.v1.EventKind
+	119, // 63: stentor.v1.ScheduledMessage.entities:type_name -> stentor.v1.TextEntity
+	116, // 64: stentor.v1.ScheduledMessage.fields:type_name -> stentor.v1.ScheduledMessage.FieldsEntry
+	124, // 65: stentor.v1.ListParticipantsResponse.participants:type_name -> stentor.v1.Participant
+	122, // 66: stentor.v1.SetPermissionsRequest.permissions:type_name -> stentor.v1.Permissions
+	125, // 67: stentor.v1.RestrictRequest.restriction:type_name -> stentor.v1.Restriction
+	56,  // 68: stentor.v1.ListBansResponse.bans:type_name -> stentor.v1.Ban
+	126, // 69: stentor.v1.CreateLinkResponse.link:type_name -> stentor.v1.JoinLink
+	126, // 70: stentor.v1.ListLinksResponse.links:type_name -> stentor.v1.JoinLink
+	66,  // 71: stentor.v1.ListApplicantsResponse.applicants:type_name -> stentor.v1.Applicant
+	123, // 72: stentor.v1.ExplainResponse.role:type_name -> stentor.v1.Role
+	70,  // 73: stentor.v1.ExplainResponse.explanations:type_name -> stentor.v1.Explanation
+	127, // 74: stentor.v1.Explanation.permission:type_name -> stentor.v1.Permission
+	123, // 75: stentor.v1.Explanation.needed:type_name -> stentor.v1.Role
+	128, // 76: stentor.v1.Explanation.refusal:type_name -> stentor.v1.Refusal
+	117, // 77: stentor.v1.Profile.fields:type_name -> stentor.v1.Profile.FieldsEntry
+	71,  // 78: stentor.v1.UpdateProfileRequest.profile:type_name -> stentor.v1.Profile
+	76,  // 79: stentor.v1.GetProfilesResponse.profiles:type_name -> stentor.v1.UserProfile
+	71,  // 80: stentor.v1.UserProfile.profile:type_name -> stentor.v1.Profile
+	129, // 81: stentor.v1.Welcome.encryption:type_name -> stentor.v1.EncryptionMode
+	130, // 82: stentor.v1.Events.items:type_name -> stentor.v1.Item
+	128, // 83: stentor.v1.ConversationState.refusal:type_name -> stentor.v1.Refusal
+	104, // 84: stentor.v1.ConversationState.told:type_name -> stentor.v1.ReceivedPosition
+	128, // 85: stentor.v1.SendRefused.refusal:type_name -> stentor.v1.Refusal
+	128, // 86: stentor.v1.Response.refusal:type_name -> stentor.v1.Refusal
+	93,  // 87: stentor.v1.Response.history:type_name -> stentor.v1.HistoryResponse
+	95,  // 88: stentor.v1.Response.create:type_name -> stentor.v1.CreateResponse
+	96,  // 89: stentor.v1.Response.participant:type_name -> stentor.v1.ParticipantResponse
+	131, // 90: stentor.v1.Response.show:type_name -> stentor.v1.Conversation
+	97,  // 91: stentor.v1.Response.list:type_name -> stentor.v1.ListResponse
+	98,  // 92: stentor.v1.Response.send_state:type_name -> stentor.v1.SendStateResponse
+	19,  // 93: stentor.v1.Response.presence:type_name -> stentor.v1.GetPresenceResponse
+	22,  // 94: stentor.v1.Response.presence_set:type_name -> stentor.v1.SetPresenceResponse
+	46,  // 95: stentor.v1.Response.related:type_name -> stentor.v1.RelateResponse
+	45,  // 96: stentor.v1.Response.updated:type_name -> stentor.v1.UpdateResponse
+	39,  // 97: stentor.v1.Response.scheduled:type_name -> stentor.v1.ScheduleResponse
+	41,  // 98: stentor.v1.Response.unscheduled:type_name -> stentor.v1.UnscheduleResponse
+	43,  // 99: stentor.v1.Response.scheduled_messages:type_name -> stentor.v1.ListScheduledResponse
+	51,  // 100: stentor.v1.Response.participants:type_name -> stentor.v1.ListParticipantsResponse
+	73,  // 101: stentor.v1.Response.profile_updated:type_name -> stentor.v1.UpdateProfileResponse
+	75,  // 102: stentor.v1.Response.profiles:type_name -> stentor.v1.GetProfilesResponse
+	78,  // 103: stentor.v1.Response.view_set:type_name -> stentor.v1.SetViewResponse
+	80,  // 104: stentor.v1.Response.block_set:type_name -> stentor.v1.BlockResponse
+	82,  // 105: stentor.v1.Response.blocked:type_name -> stentor.v1.ListBlockedResponse
+	55,  // 106: stentor.v1.Response.bans:type_name -> stentor.v1.ListBansResponse
+	58,  // 107: stentor.v1.Response.link:type_name -> stentor.v1.CreateLinkResponse
+	60,  // 108: stentor.v1.Response.links:type_name -> stentor.v1.ListLinksResponse
+	63,  // 109: stentor.v1.Response.joined:type_name -> stentor.v1.JoinResponse
+	65,  // 110: stentor.v1.Response.applicants:type_name -> stentor.v1.ListApplicantsResponse
+	69,  // 111: stentor.v1.Response.explained:type_name -> stentor.v1.ExplainResponse
+	34,  // 112: stentor.v1.Response.thread_read:type_name -> stentor.v1.ReadThreadResponse
+	36,  // 113: stentor.v1.Response.receipts:type_name -> stentor.v1.CountReceiptsResponse
+	130, // 114: stentor.v1.HistoryResponse.items:type_name -> stentor.v1.Item
+	132, // 115: stentor.v1.HistoryResponse.events:type_name -> stentor.v1.Event
+	94,  // 116: stentor.v1.HistoryResponse.related:type_name -> stentor.v1.Related
+	133, // 117: stentor.v1.Related.reactions:type_name -> stentor.v1.Reaction
+	134, // 118: stentor.v1.Related.poll:type_name -> stentor.v1.PollResult
+	131, // 119: stentor.v1.ListResponse.conversations:type_name -> stentor.v1.Conversation
 	2,   // 120: stentor.v1.CursorsMoved.delivered:type_name -> stentor.v1.Cursor
 	2,   // 121: stentor.v1.CursorsMoved.read:type_name -> stentor.v1.Cursor
-	96,  // 122: stentor.v1.CursorsMoved.refused:type_name -> stentor.v1.CursorRefused
-	124, // 123: stentor.v1.CursorRefused.refusal:type_name -> stentor.v1.Refusal
-	124, // 124: stentor.v1.SignalRefused.refusal:type_name -> stentor.v1.Refusal
-	100, // 125: stentor.v1.Received.positions:type_name -> stentor.v1.ReceivedPosition
-	18,  // 126: stentor.v1.PresenceChanged.users:type_name -> stentor.v1.UserPresence
-	131, // 127: stentor.v1.ViewChanged.view:type_name -> stentor.v1.ConversationView
-	124, // 128: stentor.v1.Fatal.refusal:type_name -> stentor.v1.Refusal
-	119, // 129: stentor.v1.CreateRequest.RolesEntry.value:type_name -> stentor.v1.Role
+	100, // 122: stentor.v1.CursorsMoved.refused:type_name -> stentor.v1.CursorRefused
+	128, // 123: stentor.v1.CursorRefused.refusal:type_name -> stentor.v1.Refusal
+	128, // 124: stentor.v1.SignalRefused.refusal:type_name -> stentor.v1.Refusal
+	104, // 125: stentor.v1.Received.positions:type_name -> stentor.v1.ReceivedPosition
+	20,  // 126: stentor.v1.PresenceChanged.users:type_name -> stentor.v1.UserPresence
+	135, // 127: stentor.v1.ViewChanged.view:type_name -> stentor.v1.ConversationView
+	128, // 128: stentor.v1.Fatal.refusal:type_name -> stentor.v1.Refusal
+	123, // 129: stentor.v1.CreateRequest.RolesEntry.value:type_name -> stentor.v1.Role
 	130, // [130:130] is the sub-list for method output_type
 	130, // [130:130] is the sub-list for method input_type
 	130, // [130:130] is the sub-list for extension type_name
@@ -9361,7 +9608,7 @@ func file_stentor_v1_client_proto_init() {
 	}
 	file_stentor_v1_event_proto_init()
 	file_stentor_v1_client_proto_msgTypes[5].OneofWrappers = []any{}
-	file_stentor_v1_client_proto_msgTypes[13].OneofWrappers = []any{
+	file_stentor_v1_client_proto_msgTypes[15].OneofWrappers = []any{
 		(*Request_History)(nil),
 		(*Request_Create)(nil),
 		(*Request_Add)(nil),
@@ -9403,18 +9650,18 @@ func file_stentor_v1_client_proto_init() {
 		(*Request_ChangeRole)(nil),
 		(*Request_Rpc)(nil),
 	}
-	file_stentor_v1_client_proto_msgTypes[18].OneofWrappers = []any{}
 	file_stentor_v1_client_proto_msgTypes[20].OneofWrappers = []any{}
 	file_stentor_v1_client_proto_msgTypes[22].OneofWrappers = []any{}
 	file_stentor_v1_client_proto_msgTypes[24].OneofWrappers = []any{}
-	file_stentor_v1_client_proto_msgTypes[27].OneofWrappers = []any{}
+	file_stentor_v1_client_proto_msgTypes[26].OneofWrappers = []any{}
 	file_stentor_v1_client_proto_msgTypes[29].OneofWrappers = []any{}
-	file_stentor_v1_client_proto_msgTypes[45].OneofWrappers = []any{}
-	file_stentor_v1_client_proto_msgTypes[49].OneofWrappers = []any{}
-	file_stentor_v1_client_proto_msgTypes[68].OneofWrappers = []any{}
-	file_stentor_v1_client_proto_msgTypes[74].OneofWrappers = []any{}
-	file_stentor_v1_client_proto_msgTypes[82].OneofWrappers = []any{}
-	file_stentor_v1_client_proto_msgTypes[87].OneofWrappers = []any{
+	file_stentor_v1_client_proto_msgTypes[31].OneofWrappers = []any{}
+	file_stentor_v1_client_proto_msgTypes[47].OneofWrappers = []any{}
+	file_stentor_v1_client_proto_msgTypes[51].OneofWrappers = []any{}
+	file_stentor_v1_client_proto_msgTypes[70].OneofWrappers = []any{}
+	file_stentor_v1_client_proto_msgTypes[76].OneofWrappers = []any{}
+	file_stentor_v1_client_proto_msgTypes[84].OneofWrappers = []any{}
+	file_stentor_v1_client_proto_msgTypes[91].OneofWrappers = []any{
 		(*Response_Refusal)(nil),
 		(*Response_History)(nil),
 		(*Response_Create)(nil),
@@ -9445,14 +9692,14 @@ func file_stentor_v1_client_proto_init() {
 		(*Response_Receipts)(nil),
 		(*Response_Rpc)(nil),
 	}
-	file_stentor_v1_client_proto_msgTypes[88].OneofWrappers = []any{}
+	file_stentor_v1_client_proto_msgTypes[92].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_stentor_v1_client_proto_rawDesc), len(file_stentor_v1_client_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   113,
+			NumMessages:   117,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

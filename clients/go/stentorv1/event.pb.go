@@ -2286,9 +2286,14 @@ type Permissions struct {
 	DeleteMessages *Role                  `protobuf:"varint,6,opt,name=delete_messages,json=deleteMessages,proto3,enum=stentor.v1.Role,oneof" json:"delete_messages,omitempty"` // delete other users' messages
 	SlowModeS      *uint32                `protobuf:"varint,7,opt,name=slow_mode_s,json=slowModeS,proto3,oneof" json:"slow_mode_s,omitempty"`                                   // seconds between messages for roles below admin, at most a day; 0: off
 	// Any user of the app can find, read and join the conversation. Only owners change it. Needs apply level 5 (NOT_BUILT).
-	Public        *bool `protobuf:"varint,190,opt,name=public,proto3,oneof" json:"public,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Public *bool `protobuf:"varint,190,opt,name=public,proto3,oneof" json:"public,omitempty"`
+	// A public channel becomes a live room: users send without joining, within the room's budget. It ends when the channel
+	// becomes private. Only owners change it and the budget. Both need apply level 6 (NOT_BUILT).
+	Live *bool `protobuf:"varint,800,opt,name=live,proto3,oneof" json:"live,omitempty"`
+	// The budget of a live room, at most 1,000. Each event brings 410 bytes. The default is 20. In a change, 0 keeps it.
+	LiveEventsPerS uint32 `protobuf:"varint,801,opt,name=live_events_per_s,json=liveEventsPerS,proto3" json:"live_events_per_s,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Permissions) Reset() {
@@ -2375,6 +2380,20 @@ func (x *Permissions) GetPublic() bool {
 		return *x.Public
 	}
 	return false
+}
+
+func (x *Permissions) GetLive() bool {
+	if x != nil && x.Live != nil {
+		return *x.Live
+	}
+	return false
+}
+
+func (x *Permissions) GetLiveEventsPerS() uint32 {
+	if x != nil {
+		return x.LiveEventsPerS
+	}
+	return 0
 }
 
 // The body of an event that changes permissions, a restriction, a join link or an application to join.
@@ -2958,6 +2977,7 @@ type Conversation struct {
 	Call               uint64                 `protobuf:"varint,500,opt,name=call,proto3" json:"call,omitempty"`                                                       // the id of the running call; 0: none
 	LastCallSeq        uint64                 `protobuf:"varint,501,opt,name=last_call_seq,json=lastCallSeq,proto3" json:"last_call_seq,omitempty"`                    // in a list: of the latest start or end of a call since the user joined; 0: none
 	Encrypted          bool                   `protobuf:"varint,520,opt,name=encrypted,proto3" json:"encrypted,omitempty"`                                             // its messages are end-to-end encrypted; this cannot be undone
+	Viewers            uint32                 `protobuf:"varint,800,opt,name=viewers,proto3" json:"viewers,omitempty"`                                                 // of a live room: about how many connections follow it; unset in a list
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -3179,6 +3199,13 @@ func (x *Conversation) GetEncrypted() bool {
 		return x.Encrypted
 	}
 	return false
+}
+
+func (x *Conversation) GetViewers() uint32 {
+	if x != nil {
+		return x.Viewers
+	}
+	return 0
 }
 
 // A user's private settings for one conversation.
@@ -3570,7 +3597,7 @@ const file_stentor_v1_event_proto_rawDesc = "" +
 	"\x05votes\x18\x01 \x03(\rR\x05votes\x12\x10\n" +
 	"\x03own\x18\x02 \x03(\rR\x03own\x12\x16\n" +
 	"\x06voters\x18\x03 \x01(\rR\x06voters\x12\x14\n" +
-	"\x05ended\x18\x04 \x01(\bR\x05ended\"\xe6\x03\n" +
+	"\x05ended\x18\x04 \x01(\bR\x05ended\"\xb5\x04\n" +
 	"\vPermissions\x12)\n" +
 	"\x04send\x18\x01 \x01(\x0e2\x10.stentor.v1.RoleH\x00R\x04send\x88\x01\x01\x12+\n" +
 	"\x05react\x18\x02 \x01(\x0e2\x10.stentor.v1.RoleH\x01R\x05react\x88\x01\x01\x12'\n" +
@@ -3579,7 +3606,9 @@ const file_stentor_v1_event_proto_rawDesc = "" +
 	"\x0echange_details\x18\x05 \x01(\x0e2\x10.stentor.v1.RoleH\x04R\rchangeDetails\x88\x01\x01\x12>\n" +
 	"\x0fdelete_messages\x18\x06 \x01(\x0e2\x10.stentor.v1.RoleH\x05R\x0edeleteMessages\x88\x01\x01\x12#\n" +
 	"\vslow_mode_s\x18\a \x01(\rH\x06R\tslowModeS\x88\x01\x01\x12\x1c\n" +
-	"\x06public\x18\xbe\x01 \x01(\bH\aR\x06public\x88\x01\x01B\a\n" +
+	"\x06public\x18\xbe\x01 \x01(\bH\aR\x06public\x88\x01\x01\x12\x18\n" +
+	"\x04live\x18\xa0\x06 \x01(\bH\bR\x04live\x88\x01\x01\x12*\n" +
+	"\x11live_events_per_s\x18\xa1\x06 \x01(\rR\x0eliveEventsPerSB\a\n" +
 	"\x05_sendB\b\n" +
 	"\x06_reactB\x06\n" +
 	"\x04_pinB\t\n" +
@@ -3587,7 +3616,8 @@ const file_stentor_v1_event_proto_rawDesc = "" +
 	"\x0f_change_detailsB\x12\n" +
 	"\x10_delete_messagesB\x0e\n" +
 	"\f_slow_mode_sB\t\n" +
-	"\a_public\"\x95\x02\n" +
+	"\a_publicB\a\n" +
+	"\x05_live\"\x95\x02\n" +
 	"\fAccessChange\x129\n" +
 	"\vpermissions\x18\x01 \x01(\v2\x17.stentor.v1.PermissionsR\vpermissions\x129\n" +
 	"\vrestriction\x18\x02 \x01(\x0e2\x17.stentor.v1.RestrictionR\vrestriction\x12\x16\n" +
@@ -3631,7 +3661,7 @@ const file_stentor_v1_event_proto_rawDesc = "" +
 	"\awaiting\x18\x88\x04 \x03(\v2\x14.stentor.v1.SeqRangeR\awaiting\".\n" +
 	"\bSeqRange\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
-	"\x02to\x18\x02 \x01(\x04R\x02to\"\x9f\a\n" +
+	"\x02to\x18\x02 \x01(\x04R\x02to\"\xba\a\n" +
 	"\fConversation\x12\"\n" +
 	"\fconversation\x18\x01 \x01(\tR\fconversation\x120\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1c.stentor.v1.ConversationKindR\x04kind\x12\x12\n" +
@@ -3660,7 +3690,8 @@ const file_stentor_v1_event_proto_rawDesc = "" +
 	"\x13conceal_subscribers\x18\xa2\x02 \x01(\bR\x12concealSubscribers\x12\x13\n" +
 	"\x04call\x18\xf4\x03 \x01(\x04R\x04call\x12#\n" +
 	"\rlast_call_seq\x18\xf5\x03 \x01(\x04R\vlastCallSeq\x12\x1d\n" +
-	"\tencrypted\x18\x88\x04 \x01(\bR\tencrypted\"\x98\x03\n" +
+	"\tencrypted\x18\x88\x04 \x01(\bR\tencrypted\x12\x19\n" +
+	"\aviewers\x18\xa0\x06 \x01(\rR\aviewers\"\x98\x03\n" +
 	"\x10ConversationView\x12\x1a\n" +
 	"\barchived\x18\x01 \x01(\bR\barchived\x12\x1c\n" +
 	"\tfavourite\x18\x02 \x01(\rR\tfavourite\x12\x14\n" +

@@ -854,6 +854,10 @@ internal object IntegrityCheckingUniffiLib {
     ): Int
     external fun uniffi_stentor_ffi_checksum_method_nativeclient_watch_presence(
     ): Int
+    external fun uniffi_stentor_ffi_checksum_method_nativeclient_applaud(
+    ): Int
+    external fun uniffi_stentor_ffi_checksum_method_nativeclient_live_room(
+    ): Int
     external fun uniffi_stentor_ffi_checksum_method_nativeclient_timeline(
     ): Int
     external fun uniffi_stentor_ffi_checksum_method_nativetokenreply_fail(
@@ -993,6 +997,10 @@ internal object UniffiLib {
     external fun uniffi_stentor_ffi_fn_method_nativeclient_unregister_push(`ptr`: Long,
     ): Long
     external fun uniffi_stentor_ffi_fn_method_nativeclient_watch_presence(`ptr`: Long,`conversations`: RustBuffer.ByValue,`users`: RustBuffer.ByValue,
+    ): Long
+    external fun uniffi_stentor_ffi_fn_method_nativeclient_applaud(`ptr`: Long,`conversation`: RustBuffer.ByValue,`reaction`: Int,
+    ): Long
+    external fun uniffi_stentor_ffi_fn_method_nativeclient_live_room(`ptr`: Long,`conversation`: RustBuffer.ByValue,
     ): Long
     external fun uniffi_stentor_ffi_fn_method_nativeclient_timeline(`ptr`: Long,`conversation`: RustBuffer.ByValue,`thread`: RustBuffer.ByValue,uniffi_out_err: Pointer, 
     ): Long
@@ -1289,6 +1297,12 @@ private fun uniffiCheckApiChecksums(lib: IntegrityCheckingUniffiLib) {
         throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
     }
     if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_watch_presence() and 0xFFFF) != 16724) {
+        throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
+    }
+    if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_applaud() and 0xFFFF) != 11718) {
+        throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
+    }
+    if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_live_room() and 0xFFFF) != 837) {
         throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
     }
     if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_timeline() and 0xFFFF) != 6160) {
@@ -1870,6 +1884,10 @@ public interface NativeClientInterface {
     suspend fun `unregisterPush`()
     
     suspend fun `watchPresence`(`conversations`: List<kotlin.String>, `users`: List<kotlin.String>)
+    
+    suspend fun `applaud`(`conversation`: kotlin.String, `reaction`: kotlin.Int)
+    
+    suspend fun `liveRoom`(`conversation`: kotlin.String): NativeTimeline
     
     fun `timeline`(`conversation`: kotlin.String, `thread`: kotlin.Long?): NativeTimeline
     
@@ -2938,6 +2956,52 @@ open class NativeClient: Disposable, AutoCloseable, NativeClientInterface
         // lift function
         { },
         
+        // Error FFI converter
+        NativeException.ErrorHandler,
+    )
+    }
+
+    
+    @Throws(NativeException::class)
+    @Suppress("ASSIGNED_BUT_NEVER_ACCESSED_VARIABLE")
+    override suspend fun `applaud`(`conversation`: kotlin.String, `reaction`: kotlin.Int) {
+        return uniffiRustCallAsync(
+        callWithHandle { uniffiHandle ->
+            UniffiLib.uniffi_stentor_ffi_fn_method_nativeclient_applaud(
+                uniffiHandle,
+                
+        FfiConverterString.lower(`conversation`),
+        FfiConverterInt.lower(`reaction`),
+            )
+        },
+        { future, callback, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_poll_void(future, callback, continuation) },
+        { future, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_complete_void(future, continuation) },
+        { future -> UniffiLib.ffi_stentor_ffi_rust_future_free_void(future) },
+        // lift function
+        { },
+        
+        // Error FFI converter
+        NativeException.ErrorHandler,
+    )
+    }
+
+    
+    @Throws(NativeException::class)
+    @Suppress("ASSIGNED_BUT_NEVER_ACCESSED_VARIABLE")
+    override suspend fun `liveRoom`(`conversation`: kotlin.String) : NativeTimeline {
+        return uniffiRustCallAsync(
+        callWithHandle { uniffiHandle ->
+            UniffiLib.uniffi_stentor_ffi_fn_method_nativeclient_live_room(
+                uniffiHandle,
+                
+        FfiConverterString.lower(`conversation`),
+            )
+        },
+        { future, callback, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_poll_u64(future, callback, continuation) },
+        { future, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_complete_u64(future, continuation) },
+        { future -> UniffiLib.ffi_stentor_ffi_rust_future_free_u64(future) },
+        // lift function
+        { FfiConverterTypeNativeTimeline.lift(it) },
         // Error FFI converter
         NativeException.ErrorHandler,
     )
@@ -5661,6 +5725,16 @@ data class TimelineState (
      * Why the events are missing or stale, such as `NOT_STORED`. The timeline tries again by itself.
      */
     val `failure`: Failure?
+    , 
+    /**
+     * Of a live room: about how many connections follow it.
+     */
+    val `viewers`: kotlin.Long = 0L 
+    , 
+    /**
+     * Of a live room: the applause since it was opened, by the number of the reaction.
+     */
+    val `applause`: List<kotlin.Long> = listOf() 
     
 ){
     
@@ -5684,6 +5758,8 @@ public object FfiConverterTypeTimelineState: FfiConverterRustBuffer<TimelineStat
             FfiConverterBoolean.read(buf),
             FfiConverterLong.read(buf),
             FfiConverterOptionalTypeFailure.read(buf),
+            FfiConverterLong.read(buf),
+            FfiConverterSequenceLong.read(buf),
         )
     }
 
@@ -5694,7 +5770,9 @@ public object FfiConverterTypeTimelineState: FfiConverterRustBuffer<TimelineStat
             FfiConverterBoolean.allocationSize(value.`hasOlder`) +
             FfiConverterBoolean.allocationSize(value.`hasNewer`) +
             FfiConverterLong.allocationSize(value.`upto`) +
-            FfiConverterOptionalTypeFailure.allocationSize(value.`failure`)
+            FfiConverterOptionalTypeFailure.allocationSize(value.`failure`) +
+            FfiConverterLong.allocationSize(value.`viewers`) +
+            FfiConverterSequenceLong.allocationSize(value.`applause`)
     )
 
     override fun write(value: TimelineState, buf: ByteBuffer) {
@@ -5705,6 +5783,8 @@ public object FfiConverterTypeTimelineState: FfiConverterRustBuffer<TimelineStat
             FfiConverterBoolean.write(value.`hasNewer`, buf)
             FfiConverterLong.write(value.`upto`, buf)
             FfiConverterOptionalTypeFailure.write(value.`failure`, buf)
+            FfiConverterLong.write(value.`viewers`, buf)
+            FfiConverterSequenceLong.write(value.`applause`, buf)
     }
 }
 
@@ -7531,6 +7611,34 @@ public object FfiConverterSequenceInt: FfiConverterRustBuffer<List<kotlin.Int>> 
         buf.putInt(value.size)
         value.iterator().forEach {
             FfiConverterInt.write(it, buf)
+        }
+    }
+}
+
+
+
+
+/**
+ * @suppress
+ */
+public object FfiConverterSequenceLong: FfiConverterRustBuffer<List<kotlin.Long>> {
+    override fun read(buf: ByteBuffer): List<kotlin.Long> {
+        val len = buf.getInt()
+        return List<kotlin.Long>(len) {
+            FfiConverterLong.read(buf)
+        }
+    }
+
+    override fun allocationSize(value: List<kotlin.Long>): ULong {
+        val sizeForLength = 4UL
+        val sizeForItems = value.map { FfiConverterLong.allocationSize(it) }.sum()
+        return sizeForLength + sizeForItems
+    }
+
+    override fun write(value: List<kotlin.Long>, buf: ByteBuffer) {
+        buf.putInt(value.size)
+        value.iterator().forEach {
+            FfiConverterLong.write(it, buf)
         }
     }
 }

@@ -11,6 +11,7 @@ import { hasTabs, Tabs } from "./device/tabs.js";
 import { Emitter } from "./emitter.js";
 import { describe, refusal, StentorError } from "./error.js";
 import {
+  ApplaudSchema,
   CursorSchema,
   GetPresenceRequestSchema,
   type Send,
@@ -73,6 +74,7 @@ export class Core extends Emitter<Told> {
   >();
   /** The last seq that was told, by conversation. */
   readonly #told = new Map<string, bigint>();
+  readonly #rooms = new Set<readonly [string, bigint | undefined]>();
   readonly #read = new Map<string, bigint>();
   readonly #subscribed = new Map<string, { after: Start; isBegun?: boolean }>();
 
@@ -178,6 +180,20 @@ export class Core extends Emitter<Told> {
   watchPresence(watched: Partial<Watched>): void {
     const { users, conversations } = checked(GetPresenceRequestSchema, watched);
     this.#wish({ users, conversations });
+  }
+
+  /** Opens a live room until the returned function is called. `LiveRoom` calls it, with an outsider's head. */
+  openRoom(conversation: string, viewAfter: bigint | undefined): () => void {
+    const room = [conversation, viewAfter] as const;
+    const wish = (): void => this.#wish({ rooms: new Map(this.#rooms) });
+    this.#rooms.add(room);
+    wish();
+    return () => this.#rooms.delete(room) && wish();
+  }
+
+  /** Adds one to the applause of an open live room. `reaction` is below 16. It is anonymous, and can be lost. */
+  applaud(conversation: string, reaction: number): void {
+    this.#post({ ...checked(ApplaudSchema, { conversation, reaction }), type: "applaud" });
   }
 
   /** Whether a person looks at the application. A page tells that by itself. */
@@ -329,6 +345,8 @@ export class Core extends Emitter<Told> {
     status: ({ status }) => (status.state === "closed" ? this.#end(status.refusal) : this.#setStatus(status)),
     events: ({ conversation, events }) => this.#events(conversation, events),
     skipped: ({ conversation, head }) => this.#skipped(conversation, head),
+    viewed: ({ conversation, events, skippedTo }) => this.emit("viewed", conversation, events, skippedTo),
+    viewers: ({ viewers }) => this.emit("viewers", viewers),
     subscribed: ({ client = this.#id, conversation }) => {
       if (client !== this.#id) return;
       this.#told.delete(conversation);

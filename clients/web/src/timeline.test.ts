@@ -35,6 +35,10 @@ class Conversation extends Emitter<Told> {
     if (event && ++this.streamed) this.emit("event", event, "c");
   }
 
+  view(events: Event[], skippedTo?: bigint): void {
+    this.emit("viewed", "c", events, skippedTo);
+  }
+
   reconnect(): void {
     this.emit("status", { state: "online", gateway: "g", transport: "websocket", upToDate: true });
   }
@@ -162,4 +166,31 @@ test("10,000 hidden replies take few requests, and the last ones are kept", asyn
   expect(history.mock.calls.length).toBeLessThanOrEqual(5);
   const kept = timeline.hiddenReplies.get(1n);
   expect([kept?.length, kept?.at(-1)?.seq]).toEqual([20, 10_001n]);
+});
+
+test("a viewer who skips drops what it holds, and ignores a page that was read before the skip", async () => {
+  const conversation = new Conversation();
+  const say = (value: string): Event => {
+    const seq = BigInt(conversation.log.length + 1);
+    conversation.log.push(create(EventSchema, { seq, content: { case: "text", value } }));
+    conversation.streamed = conversation.log.length;
+    return conversation.log.at(-1) as Event;
+  };
+  const doomed = say("doomed");
+  const timeline = new Timeline(conversation, "c", { isLiveRoom: true });
+  const texts = (): unknown[] => timeline.events.map(text).filter(Boolean);
+  void timeline.latest();
+  await conversation.settle();
+  conversation.view([say("live")]);
+  expect(texts()).toEqual(["doomed", "live"]);
+
+  void timeline.latest();
+  await turn();
+  expect(conversation.answers).toHaveLength(1);
+  doomed.content = { case: undefined };
+  conversation.view([], say("skipped").seq);
+  expect(texts()).toEqual([]);
+  timeline.on("change", () => expect(texts()).not.toContain("doomed"));
+  await conversation.settle();
+  expect(texts()).toEqual(["live", "skipped"]);
 });

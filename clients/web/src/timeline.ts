@@ -27,6 +27,8 @@ export interface TimelineOptions {
   maxEvents?: number;
   /** Leaves events out of the window, such as those of `isThreadOnly`. A load reads on past them. */
   hides?: (event: Event) => boolean;
+  /** Others' votes, deleted replies and erasures do not make it count again: all viewers of a room would read at once. */
+  isLiveRoom?: boolean;
 }
 
 /** Events outside of the window that are kept for `find`. */
@@ -64,6 +66,7 @@ export class Timeline extends Emitter<{ change: [] }> {
   #seen = 0n;
   /** The highest seq that was heard of. No page may be older. */
   #head = 0n;
+  #skips = 0;
   /** Live events that came during a load, which its page may lack. */
   #meanwhile: Event[] | undefined;
   readonly #found = new Map<bigint, Event | undefined>();
@@ -83,12 +86,13 @@ export class Timeline extends Emitter<{ change: [] }> {
   constructor(
     private readonly client: Pick<Client, "on" | "history" | "identity">,
     readonly conversation: string,
-    { thread = 0n, pageSize = 30, maxEvents = 150, hides }: TimelineOptions = {},
+    { thread = 0n, pageSize = 30, maxEvents = 150, hides, isLiveRoom = false }: TimelineOptions = {},
   ) {
     super();
-    this.#options = { thread, pageSize, maxEvents, hides };
+    this.#options = { thread, pageSize, maxEvents, hides, isLiveRoom };
     this.#stops = [
       client.on("event", (event, of) => of === conversation && this.#live(event)),
+      client.on("viewed", (of, events, skippedTo) => of === conversation && this.#viewed(events, skippedTo)),
       client.on("skipped", (of, head) => of === conversation && this.#missed(head)),
       client.on("stale", (of) => (!of || of === conversation) && this.#reload(true)),
       client.on("expired", (of, firstSeq) => of === conversation && this.#expired(firstSeq)),
@@ -258,7 +262,7 @@ export class Timeline extends Emitter<{ change: [] }> {
   }
 
   async #page(bounds: Bounds): Promise<HistoryResponse> {
-    const { thread, pageSize: limit } = this.#options;
+    const [{ thread, pageSize: limit }, skips] = [this.#options, this.#skips];
     const page = await this.client.history({
       conversation: this.conversation,
       thread,
@@ -266,6 +270,8 @@ export class Timeline extends Emitter<{ change: [] }> {
       atLeastSeq: this.#head,
       ...bounds,
     });
+    // The skipped events may have deleted some of the page's.
+    if (skips < this.#skips) return this.#page(bounds);
     this.#head = max(this.#head, page.head);
     return page;
   }
@@ -352,14 +358,29 @@ export class Timeline extends Emitter<{ change: [] }> {
     this.hasOlder = true;
   }
 
-  #live(event: Event): void {
+  #viewed(events: Event[], skippedTo = 0n): void {
+    // The events that a viewer has skipped may have deleted any of those that are held.
+    if (skippedTo > this.#seen) {
+      this.#skips++;
+      [this.events, this.hasNewer, this.#to] = [[], false, skippedTo];
+      for (const held of [this.#found, this.hiddenReplies]) held.clear();
+      this.#missed(skippedTo);
+    }
+    this.#live(...events);
+  }
+
+  #live(...events: Event[]): void {
+    for (const event of events) this.#take(event);
+    this.#changed();
+  }
+
+  #take(event: Event): void {
     this.#head = max(this.#head, event.seq);
     // After a creation, earlier events belong to a deleted conversation with this id.
     if (event.relation === Relation.CLEARED || event.kind === EventKind.CREATED)
       this.#firstSeq = max(this.#firstSeq, event.seq);
     this.#meanwhile?.push(event);
     this.#apply(event);
-    this.#changed();
   }
 
   /** The stream has left out events, which may have changed any of those that are held. */
@@ -405,6 +426,7 @@ export class Timeline extends Emitter<{ change: [] }> {
         root,
         replies.map((event) => relate(event, later, user)),
       );
+    if (this.#options.isLiveRoom && later.sender !== user && later.relation !== Relation.POLL_ENDED) return;
     const isOfPoll = later.relation === Relation.VOTED || later.relation === Relation.POLL_ENDED;
     const held = (seq: bigint): Event | undefined =>
       [...this.events, ...hidden.flatMap(([, replies]) => replies)].find((event) => event.seq === seq) ??

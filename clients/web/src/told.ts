@@ -11,6 +11,7 @@ import type {
   SignalRefused,
   UserPresence,
   ViewChanged,
+  Viewers,
 } from "./gen/stentor/v1/client_pb.js";
 import type { Event } from "./gen/stentor/v1/event_pb.js";
 import type { Status } from "./options.js";
@@ -24,6 +25,10 @@ export interface Told {
   message: [event: Event, conversation: string];
   /** The stream goes on behind `head`; history has what was left out. */
   skipped: [conversation: string, head: bigint];
+  /** The next events of a live room that the user has not joined. With `skippedTo`, those up to that seq were left out. */
+  viewed: [conversation: string, events: Event[], skippedTo: bigint | undefined];
+  /** The audience of an open live room, at most once per second. */
+  viewers: [viewers: Viewers];
   /** No more events of this conversation come. */
   ended: [conversation: string, why: StentorError];
   signal: [signal: Signaled];

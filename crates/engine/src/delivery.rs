@@ -7,10 +7,10 @@ use stentor_proto::{
     ids::Seq,
     reason::Reason,
     record::{self, BadRecord},
-    v1::{EventHeader, EventKind, Item, Relation, item},
+    v1::{AccessChange, EventHeader, EventKind, Item, Relation, item},
 };
 
-use crate::access::screen::Restricted;
+use crate::access::screen::{Restricted, body};
 
 /// What to do with what was just put in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -21,6 +21,8 @@ pub enum Deliver {
     All,
     /// Only what has a seq up to here.
     UpTo(Seq),
+    /// Only what has a seq from here on.
+    From(Seq),
 }
 
 /// What comes next for this stream.
@@ -128,16 +130,19 @@ impl Delivery {
         if self.state != DeliveryState::Live || run.last.0 < self.next {
             return Step::NOTHING;
         }
-        if run.first.0 != self.next || !has_room {
+        let overlaps = run.first.0 < self.next;
+        if run.first.0 > self.next || !has_room || overlaps && run.removed_at.is_some() {
             return self.settle();
         }
+        // A page or a start has taken the stream into events that the gateway still held back.
+        let deliver = if overlaps { Deliver::From(Seq(self.next)) } else { Deliver::All };
         if let Some(at) = run.removed_at {
             self.next = at.0 + 1;
             self.state = DeliveryState::Ended;
             return Step { deliver: Deliver::UpTo(at), next: Next::Stop(Reason::NotAParticipant) };
         }
         self.next = run.last.0.saturating_add(1);
-        Step { deliver: Deliver::All, next: Next::Wait }
+        Step { deliver, next: Next::Wait }
     }
 
     /// The conversation's head is at least this: from a beat, from a new registration, or from a push that was
@@ -145,6 +150,16 @@ impl Delivery {
     pub fn head(&mut self, head: Seq) -> Step {
         self.head = self.head.max(head.0);
         if self.state == DeliveryState::Live { self.settle() } else { Step::NOTHING }
+    }
+
+    /// Leaves out a backlog of more than `max_events`, and returns its last seq. The head's event is still read as a page,
+    /// for which the broker checks access.
+    pub fn skip(&mut self, max_events: u64) -> Option<Seq> {
+        let is_far_behind = self.state == DeliveryState::Hungry && self.head.saturating_sub(self.next) >= max_events;
+        is_far_behind.then(|| {
+            self.next = self.head;
+            self.delivered()
+        })
     }
 
     /// There is room for a page of `max_bytes`. `None` when none is wanted (any more).
@@ -336,7 +351,7 @@ pub fn run_of_items(items: &[Item], user: &str) -> Result<Option<Run>, BadRun> {
 
 /// A live push, read once for all sessions: its ends, and who was removed in it (users who were added again included:
 /// what lies between is not theirs to see).
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PushRun {
     /// The first seq.
     pub first: Seq,
@@ -344,16 +359,27 @@ pub struct PushRun {
     pub last: Seq,
     /// (user, seq of his removal); nearly always empty.
     pub removals: Vec<(Bytes, Seq)>,
-    /// Users who were added or restricted, and an empty name for a change of permissions; nearly always empty.
+    /// Users who were added or restricted; nearly always empty.
     pub access_changes: Vec<Bytes>,
+    /// The first event that made the conversation private.
+    pub closed_at: Option<Seq>,
+    /// The last event that made it a live room.
+    pub live_at: Option<Seq>,
+    /// Some event has lost its content. Only a push that was read from the history can have one.
+    pub has_erased: bool,
     /// The events that are no messages, which some readers may not get.
     pub restricted: Vec<Restricted>,
 }
 
 impl PushRun {
-    /// Whether the push can change what this outsider of a public conversation may read.
+    /// Whether the push is about this outsider of a public conversation, whose access only the broker can then tell.
     pub fn changes_access_of(&self, user: &str) -> bool {
-        self.access_changes.iter().any(|subject| subject.is_empty() || subject == user.as_bytes())
+        self.access_changes.iter().any(|subject| subject == user.as_bytes()) || self.for_user(user).removed_at.is_some()
+    }
+
+    /// The push as the stream of an outsider sees it, which ends where the conversation becomes private.
+    pub fn for_outsider(&self) -> Run {
+        Run { first: self.first, last: self.last, removed_at: self.closed_at }
     }
 
     /// The push as one reader's stream sees it.
@@ -369,20 +395,20 @@ pub fn run_of_records(records: &[Bytes]) -> Result<PushRun, BadRun> {
     for record in records {
         let header = header(record)?;
         let seq = Seq(header.seq);
-        let run = run.get_or_insert_with(|| PushRun {
-            first: seq,
-            last: Seq(seq.0.saturating_sub(1)),
-            removals: Vec::new(),
-            access_changes: Vec::new(),
-            restricted: Vec::new(),
-        });
+        let run =
+            run.get_or_insert_with(|| PushRun { first: seq, last: Seq(seq.0.saturating_sub(1)), ..PushRun::default() });
         if seq.0 == 0 || seq.0 == u64::MAX || seq.0 != run.last.0 + 1 {
             return Err(BadRun::NotDense(run.last));
         }
         run.last = seq;
-        let is_restriction = matches!(header.relation(), Relation::Permissions | Relation::Restricted);
-        if is_restriction || header.kind() == EventKind::ParticipantAdded {
+        run.has_erased |= header.erased;
+        if header.relation() == Relation::Restricted || header.kind() == EventKind::ParticipantAdded {
             run.access_changes.push(header.subject.clone());
+        }
+        if header.relation() == Relation::Permissions {
+            let set = AccessChange::decode(body(record)).unwrap_or_default().permissions.unwrap_or_default();
+            run.closed_at = run.closed_at.or((set.public == Some(false)).then_some(seq));
+            run.live_at = set.live().then_some(seq).or(run.live_at);
         }
         run.restricted.extend(Restricted::of(&header, record));
         if let Some((user, true)) = removal(&header) {

@@ -78,6 +78,7 @@ impl World {
             Deliver::Nothing => {}
             Deliver::All => self.delivered.extend(first..=last),
             Deliver::UpTo(seq) => self.delivered.extend(first..=seq.0),
+            Deliver::From(seq) => self.delivered.extend(seq.0..=last),
         }
         if matches!(step.next, Next::Stop(_)) {
             self.stopped = true;
@@ -420,4 +421,25 @@ fn pages_are_read_for_density_and_removal() {
     for bad in [vec![hidden(5, 4)], vec![hidden(0, 4)], vec![hidden(1, u64::MAX)], vec![Item { item: None }]] {
         assert!(run_of_items(&bad, "ann").is_err(), "{bad:?}");
     }
+}
+
+#[test]
+fn a_stream_that_is_ahead_of_a_combined_frame_takes_its_rest() {
+    let run = |removed_at| Run { first: Seq(3), last: Seq(9), removed_at };
+    let mut stream = Delivery::live_at(Seq(5));
+    assert_eq!(stream.live(run(None), true), Step { deliver: Deliver::From(Seq(6)), next: Next::Wait });
+    assert_eq!(stream.rests_at(), Some(Seq(9)));
+    assert_eq!(Delivery::live_at(Seq(5)).live(run(Some(Seq(4))), true), Step::next(Next::Hungry));
+}
+
+#[test]
+fn a_viewer_skips_only_a_long_backlog_and_still_reads_the_head() {
+    let mut stream = Delivery::live_at(Seq(5));
+    stream.head(Seq(15));
+    assert_eq!(stream.skip(10), None);
+    stream.head(Seq(16));
+    assert_eq!(stream.skip(10), Some(Seq(15)));
+    assert_eq!(stream.pull(100).map(|pull| pull.after_seq), Some(Seq(15)));
+    stream.head(Seq(99));
+    assert_eq!(stream.skip(10), None, "a page is on its way");
 }

@@ -435,6 +435,10 @@ row_kinds! {
     0xb6 Payments: Payments(PaymentsRow, Box),                     5 SeqAnd    Scan(2)   BySeq   Rows     Put;
     /// An invoice that takes no further payment.
     0xb7 Invoice: Invoice(InvoiceRow),                             5 Seq       NoName    BySeq   Rows     Put;
+    /// How much of a live room's budget is in use.
+    0xb8 RoomBudget: RoomBudget(RoomBudgetRow),                    6 Empty     NoName    Never   Local    Refused;
+    /// A user who has written in a live room without joining it.
+    0xb9 Viewer: Viewer(ViewerRow),                                6 User      ByKey(11) Never   Rows     Put;
 }
 
 impl Kind {

@@ -37,6 +37,7 @@ cfg_if::cfg_if! {
         pub mod join;
         pub mod key;
         pub mod ledger;
+        pub mod live;
         pub mod membership;
         pub mod meta;
         mod operation;
@@ -50,7 +51,7 @@ cfg_if::cfg_if! {
         pub mod receipts;
         pub mod related;
         pub mod regions;
-pub mod rescue;
+        pub mod rescue;
         pub mod rights;
         pub mod route;
         pub mod rows;

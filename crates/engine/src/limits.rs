@@ -53,6 +53,8 @@ pub const SESSION_MAX_CREDIT_BYTES: u64 = 2 * 1024 * 1024;
 pub const SESSION_QUEUE_BYTES: usize = 128 * 1024;
 /// Event bytes per pulled page. Several pages fit in the queue, so that one stream cannot starve the others.
 pub const SESSION_PAGE_BYTES: usize = 32 * 1024;
+/// A viewer of a live room who is further behind skips to its head. That is 10 s of the default budget.
+pub const VIEWER_BACKLOG_EVENTS: u64 = 200;
 /// Page reads in flight per session.
 pub const SESSION_PULLS: usize = 4;
 /// How long a resume, or a read that may be partial, waits for a shard before it reports it. Longer than an election.
@@ -324,3 +326,5 @@ pub const DEFERRED_RECEIPTS_PER_SHARD: usize = 32;
 pub const RECEIPT_PATIENCE_MS: u64 = 2_000;
 /// The largest conversation, in participants, whose receipts are pushed live.
 pub const RECEIVED_PARTICIPANTS: u32 = 100;
+/// The counters of applause in a live room.
+pub const APPLAUSE_COUNTERS: usize = 16;

@@ -8,7 +8,7 @@ use stentor_proto::{
     v1::{Conversation, ConversationKind, ExplainResponse, Explanation, Permission, Permissions, Refusal, Role},
 };
 
-use crate::{access, effect::Outcome, rows::MOST, rules::LEVEL_4};
+use crate::{access, conversation::live, effect::Outcome, rows::MOST, rules::LEVEL_4};
 
 /// The first level that knows settings, bans, mutes and links.
 pub const SINCE: ApplyLevel = LEVEL_4;
@@ -75,12 +75,18 @@ pub fn mute(muted_until_ms: u64, now: StampMs) -> (bool, u64) {
     (is_muted, if is_muted { end(muted_until_ms) } else { 0 })
 }
 
-/// Whether a description of a conversation says that its reader may write there.
+/// Whether a description of a conversation says that its reader may send signals there.
 pub fn writes(shown: &Conversation) -> bool {
     let set = shown.permissions.as_ref().map_or(Role::Unspecified, |permissions| permissions.send());
     // A broker of the first release does not tell.
     let needed = if set == Role::Unspecified { Role::Writer } else { set };
-    shown.role() >= needed && !shown.muted && !shown.request_pending
+    let is_live = shown.permissions.as_ref().is_some_and(|permissions| permissions.live());
+    shown.role() >= signalling_role(needed, is_live) && !shown.muted && !shown.request_pending
+}
+
+/// Signals and calls have no budget, so the readers of a live room have neither.
+fn signalling_role(sending_role: Role, is_live: bool) -> Role {
+    if is_live { sending_role.max(Role::Writer) } else { sending_role }
 }
 
 /// As [`writes`], with the reason that [`Rights::may_signal`] would give.
@@ -118,6 +124,8 @@ pub struct Rights {
     request_messages: Option<u64>,
     /// The user is the sender or the recipient of a pending message request.
     is_request: bool,
+    /// For an outsider of a live room: when the user's ban ends; 0 without one.
+    viewer_ban_ms: Option<u64>,
 }
 
 impl Rights {
@@ -134,7 +142,45 @@ impl Rights {
         let sender = participant.filter(|row| !admin && row.request() == RequestSide::Sender);
         let request_messages = sender.map(|row| u64::from(row.request_limit).saturating_sub(head.messages));
         let is_request = !admin && participant.is_some_and(|row| row.request() != RequestSide::None);
-        Self { is_request, kind, admin, role, muted_until_ms, sent_ms, set, blocked, request_messages }
+        Self {
+            is_request,
+            kind,
+            admin,
+            role,
+            muted_until_ms,
+            sent_ms,
+            set,
+            blocked,
+            request_messages,
+            viewer_ban_ms: None,
+        }
+    }
+
+    /// Lets an outsider of a live room send and react as a reader would. Other rights are unchanged.
+    #[must_use]
+    pub fn as_viewer(self, banned_until_ms: u64, sent_ms: u64) -> Self {
+        let viewer = Self { viewer_ban_ms: Some(banned_until_ms), sent_ms: self.sent_ms.max(sent_ms), ..self };
+        if self.is_live() && self.role().is_none() { viewer } else { self }
+    }
+
+    /// Whether these are the rights of a viewer.
+    pub fn is_viewer(&self) -> bool {
+        self.viewer_ban_ms.is_some()
+    }
+
+    /// Whether the conversation is a live room.
+    pub fn is_live(&self) -> bool {
+        self.set.live()
+    }
+
+    /// The budget that a live room has, or would have.
+    pub fn live_events_per_s(&self) -> u32 {
+        if self.set.live_events_per_s > 0 { self.set.live_events_per_s } else { live::EVENTS_PER_S }
+    }
+
+    /// Refuses a viewer who is banned.
+    pub(crate) fn check_viewer(&self, now: StampMs) -> Result<(), Denied> {
+        check_ban(self.viewer_ban_ms.unwrap_or(0), now)
     }
 
     /// His role; an admin token has an owner's.
@@ -149,7 +195,9 @@ impl Rights {
 
     /// The role that is needed at least.
     pub fn needed(&self, permission: Permission) -> Role {
-        set(&self.set, permission).unwrap_or_else(|| usual(self.kind, permission))
+        let is_comment = self.is_live() && permission == Permission::Send;
+        set(&self.set, permission)
+            .unwrap_or_else(|| if is_comment { Role::Reader } else { usual(self.kind, permission) })
     }
 
     /// All that holds, as people are told it.
@@ -164,6 +212,8 @@ impl Rights {
             delete_messages: needed(Permission::DeleteMessages),
             slow_mode_s: self.set.slow_mode_s,
             public: self.set.public,
+            live: self.set.live,
+            live_events_per_s: if self.is_live() { self.live_events_per_s() } else { 0 },
         }
     }
 
@@ -175,12 +225,15 @@ impl Rights {
     /// Whether he takes part, and may do more than read.
     ///
     /// # Errors
-    /// `NOT_A_PARTICIPANT` or `MUTED`.
+    /// `NOT_A_PARTICIPANT`, `MUTED`, or `BANNED` for a viewer.
     pub fn check_voice(&self, now: StampMs) -> Result<(), Denied> {
         if self.admin {
             return Ok(());
         }
-        self.role.ok_or(Reason::NotAParticipant)?;
+        if self.role.is_none() && !self.is_viewer() {
+            return Err(Reason::NotAParticipant.into());
+        }
+        self.check_viewer(now)?;
         let is_muted = self.muted_until_ms > now.0;
         if is_muted { Err(Denied::until(Reason::Muted, self.muted_until_ms)) } else { Ok(()) }
     }
@@ -195,7 +248,12 @@ impl Rights {
         if self.request_messages.is_some_and(|left| left == 0 || permission != Permission::Send) {
             return Err(Reason::MessageRequestPending.into());
         }
-        let may = self.role() >= Some(self.needed(permission)) && !is_kept_out;
+        let role = match (self.role(), permission) {
+            (Some(role), _) => role,
+            (None, Permission::Send | Permission::React) => Role::Reader,
+            (None, _) => return Err(Reason::NotAParticipant.into()),
+        };
+        let may = role >= self.needed(permission) && !is_kept_out;
         if may { Ok(()) } else { Err(Reason::PermissionDenied.into()) }
     }
 
@@ -210,6 +268,9 @@ impl Rights {
     /// As [`Self::may`], and `MESSAGE_REQUEST_PENDING` for both users of a request.
     pub fn may_signal(&self, now: StampMs) -> Result<(), Denied> {
         self.may(Permission::Send, now)?;
+        if self.role() < Some(signalling_role(Role::Reader, self.is_live())) {
+            return Err(Reason::PermissionDenied.into());
+        }
         if self.is_request { Err(Reason::MessageRequestPending.into()) } else { Ok(()) }
     }
 
@@ -267,11 +328,14 @@ impl Rights {
 
     /// What he may do, and why not. `banned_until_ms` is that of his ban; 0: he has none.
     pub fn explain(&self, banned_until_ms: u64, now: StampMs) -> ExplainResponse {
+        let rights = self.as_viewer(banned_until_ms, 0);
         let explained = |permission| {
             let may = match (permission, self.role()) {
-                (_, None) => check_ban(banned_until_ms, now).and(Err(Reason::NotAParticipant.into())),
-                (Permission::Send, _) => self.may_send(now),
-                _ => self.may(permission, now),
+                (_, None) if !rights.is_viewer() => {
+                    check_ban(banned_until_ms, now).and(Err(Reason::NotAParticipant.into()))
+                }
+                (Permission::Send, _) => rights.may_send(now),
+                _ => rights.may(permission, now),
             };
             let (permission, needed) = (permission as i32, self.needed(permission) as i32);
             Explanation { permission, allowed: may.is_ok(), needed, refusal: may.err().map(Denied::refusal) }

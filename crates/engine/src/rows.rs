@@ -141,6 +141,9 @@ impl Row {
         match self {
             _ if level >= crate::rules::LEVEL_6 => {}
             Self::Conversation(row) => row.created_floor = 0,
+            Self::Access(row) => {
+                row.permissions.iter_mut().for_each(|set| (set.live, set.live_events_per_s) = (None, 0))
+            }
             Self::Participant(row) => row.own.iter_mut().for_each(|own| own.waiting = None),
             Self::UserConversation(row) => row.resend_seq = 0,
             Self::BotInbox(row) => (row.short_base, row.short_floor) = (0, 0),

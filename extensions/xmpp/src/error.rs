@@ -48,7 +48,9 @@ impl Condition {
     fn of(reason: Reason) -> Self {
         use Reason::*;
         match reason {
-            Overloaded | RateLimited | SlowMode | StorageQuota | DeletionUnderWay => Self::ResourceConstraint,
+            Overloaded | RateLimited | SlowMode | RoomBusy | StorageQuota | DeletionUnderWay => {
+                Self::ResourceConstraint
+            }
             UnknownConversation | UnknownEvent | UnknownFile | UnknownRequest | UnknownInvitation | RecipientErased => {
                 Self::ItemNotFound
             }

@@ -39,6 +39,10 @@ impl Session {
             let seq = Seq(cursor.seq);
             match self.delivered(&cursor.conversation) {
                 Some(upto) if seq <= upto => self.note_move(kind, &conversation, seq, now_ms),
+                // SDKs report each event as delivered, so the broker would be asked for every viewer.
+                None if kind == CursorKind::Delivered && self.is_outsider_of(&cursor.conversation) => {
+                    refused.push(refused_cursor(&cursor.conversation, Reason::NotAParticipant.refusal()));
+                }
                 // Beyond that the conversation's shard is asked: the answer to a send may come before its event.
                 _ => unknown.push((kind, conversation, seq)),
             }

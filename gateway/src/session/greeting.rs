@@ -68,6 +68,7 @@ impl Session {
             screening: Default::default(),
             signals: Default::default(),
             in_calls: Default::default(),
+            watched_rooms: Vec::new(),
             here: None,
             watched: Default::default(),
             profiles: Default::default(),

@@ -60,6 +60,7 @@ impl Session {
             | ClientFrame::Subscribe(_)
             | ClientFrame::Unsubscribe(_)
             | ClientFrame::Credit(_)
+            | ClientFrame::WatchRoom(_)
             | ClientFrame::Ping(_) => return Ok(Some(frame)),
             ClientFrame::Send(send) => self.refuse_guest_sends(&send.conversation, send.send_no, 1)?,
             ClientFrame::SendRun(run) => self.refuse_guest_sends(&run.conversation, run.send_no, run.items.len())?,
@@ -70,7 +71,7 @@ impl Session {
                 self.out.push(v1::CursorsMoved { refused: refused.collect(), ..Default::default() });
             }
             // SDKs send these by themselves, and expect no response.
-            ClientFrame::Activity(_) | ClientFrame::Signal(v1::Signal { id: 0, .. }) => {}
+            ClientFrame::Activity(_) | ClientFrame::Applaud(_) | ClientFrame::Signal(v1::Signal { id: 0, .. }) => {}
             ClientFrame::Signal(signal) => self.refuse_signal(&signal.conversation, signal.id, refusal()),
             _ => return Err(refusal()),
         }

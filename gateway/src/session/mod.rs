@@ -18,6 +18,7 @@ mod sign_in;
 mod signals;
 mod streams;
 pub(crate) mod subscription;
+mod viewers;
 
 use std::{pin::pin, sync::Arc, time::Duration};
 
@@ -98,6 +99,8 @@ struct Session {
     sign_in: Option<Box<Listing>>,
     signals: Gate<signals::Passing>,
     in_calls: rtc::InCalls,
+    /// The live rooms whose viewers it has asked for, oldest first, and whether its stream may skip there.
+    watched_rooms: Vec<(stentor_proto::ids::ConversationId, bool)>,
     lifetime: Lifetime,
     /// A device that others see; callers without one are not seen.
     here: Option<Here>,
@@ -342,6 +345,8 @@ impl Session {
                 self.call(request);
             }
             ClientFrame::Signal(signal) => self.signal(signal),
+            ClientFrame::WatchRoom(watch) => self.watch_room(&watch),
+            ClientFrame::Applaud(applaud) => self.applaud(&applaud),
             // It has been noted.
             ClientFrame::Activity(_) => {}
         }
@@ -373,7 +378,7 @@ impl Session {
         let Answer { purpose, result } = answer;
         match purpose {
             // Whoever asked has the answer.
-            Purpose::Alone | Purpose::Traced(_) | Purpose::Deferred { .. } => {}
+            Purpose::Alone | Purpose::Gap | Purpose::Traced(_) | Purpose::Deferred { .. } => {}
             Purpose::Sends { shard, conversation, send_no, count, invalid, since } => {
                 self.core.metrics.send_seconds.observe_for(since.elapsed(), count);
                 self.trace_sends(&conversation, &result, since);

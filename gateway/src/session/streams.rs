@@ -41,6 +41,8 @@ struct Stream {
     delivery: Delivery,
     /// Heads were asked for.
     asked: bool,
+    /// A viewer has skipped events.
+    has_skipped: bool,
     /// Part of a resume that is not up to date yet.
     resuming: bool,
     /// The resume is done for it from here on; known once it has started.
@@ -272,13 +274,16 @@ impl Session {
         }
     }
 
+    pub(super) fn is_outsider_of(&self, conversation: &str) -> bool {
+        let outside = &self.streams.outside;
+        !outside.is_empty() && self.core.find(&self.who.app, conversation).is_some_and(|it| outside.contains(&it))
+    }
+
     /// How far a conversation was handed on, if it is followed. Nothing before its head is known: where the device says
     /// that it stands is only a claim until then.
     pub(super) fn delivered(&self, conversation: &str) -> Option<Seq> {
         // An outsider has no cursors.
-        if !self.streams.outside.is_empty()
-            && self.streams.outside.contains(&self.core.find(&self.who.app, conversation)?)
-        {
+        if self.is_outsider_of(conversation) {
             return None;
         }
         let id = match self.followed(conversation)? {
@@ -326,6 +331,7 @@ impl Session {
             from,
             delivery: Delivery::default(),
             asked: false,
+            has_skipped: false,
             resuming,
             target: None,
             kept,
@@ -442,6 +448,7 @@ impl Session {
             from: From::After(at),
             delivery: Delivery::live_at(at),
             asked: true,
+            has_skipped: false,
             resuming: false,
             target: Some(at),
             kept: (0, 0),

@@ -46,6 +46,7 @@ impl Shard {
 
         let at = self.children.len() as u32;
         let moved = self.fanout.split_off(first_slot, &mut child.fanout);
+        child.rooms.extend(moved.iter().filter_map(|(here, there)| Some((*there, self.rooms.remove(here)?))));
         self.moved.extend(moved.into_iter().map(|(here, there)| (here, (at, there))));
         self.end_slot = self.end_slot.min(first_slot);
         self.children.push(Child { first_slot, shard: shard.clone() });

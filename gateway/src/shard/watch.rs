@@ -42,7 +42,10 @@ impl Shard {
                 self.register_one(slot, around);
                 slot
             }
-            Begun::Joined(slot) => slot,
+            Begun::Joined(slot) => {
+                self.check_setting(slot, around);
+                slot
+            }
             Begun::Full => return None,
         };
         self.flush(around);
@@ -59,6 +62,9 @@ impl Shard {
         }
         inbox.forget(self.fanout.place(slot));
         let unwatched = self.fanout.unwatch(slot, session);
+        if !self.fanout.is_taken(slot) {
+            self.rooms.remove(&slot);
+        }
         if let Some(Named { app, conversation, user }) = unwatched.filter(|_| self.attached.is_some()) {
             let drop_interest = internal::DropInterest { shard: self.id.0, app, conversation, user };
             let mut frames = vec![frame(Frame::DropInterest(drop_interest))];
@@ -94,13 +100,6 @@ impl Shard {
     /// What is watched in a slot.
     pub(crate) fn watched(&self, slot: Slot) -> Option<(ShardId, ConversationId)> {
         Some((self.id, ConversationId::new(self.fanout.conversation(slot)?).ok()?))
-    }
-
-    pub(super) fn live(&mut self, live: internal::Live, around: &Around<'_>) {
-        if let Err(bad) = self.fanout.live(live, around) {
-            tracing::warn!(event = "events_unusable", shard = %self.id, error = %bad.error, "unusable live events");
-            self.register_one(bad.slot, around);
-        }
     }
 
     /// How far participants of a conversation have come.
@@ -160,7 +159,7 @@ impl Shard {
         self.out(&mut frames, around);
     }
 
-    fn register_one(&mut self, slot: Slot, around: &Around<'_>) {
+    pub(super) fn register_one(&mut self, slot: Slot, around: &Around<'_>) {
         if self.attached.is_some() {
             let mut frames = vec![self.interest(slot)];
             self.out(&mut frames, around);
@@ -186,10 +185,11 @@ impl Shard {
             Some(interest_state::Result::Registered(registered)) => {
                 self.route.confirmed();
                 self.term = self.term.max(registered.term);
-                self.fanout.registered(slot, Seq(registered.head), &around.sessions.read());
+                self.registered(slot, &registered, around);
             }
             Some(interest_state::Result::NotLeader(not_leader)) => self.not_leader(from, &not_leader, around),
             Some(interest_state::Result::Refusal(refusal)) if !refusal.retryable => {
+                self.rooms.remove(&slot);
                 self.fanout.refused(slot, &refusal, &around.sessions.read());
             }
             _ => self.register_later.push_back((around.now_ms + limits::RETRY_MS, slot)),
@@ -201,9 +201,7 @@ impl Shard {
 
     pub(super) fn beat(&mut self, from: BrokerId, beat: &internal::ShardBeat, around: &Around<'_>) {
         // Heads are news whoever tells them: they only make a stream look.
-        let sessions = around.sessions.read();
-        beat.heads.iter().for_each(|hint| self.fanout.head(hint, &sessions));
-        drop(sessions);
+        beat.heads.iter().for_each(|hint| self.head(hint, around));
         if self.attached != Some(from) {
             return;
         }

@@ -26,8 +26,8 @@ const PUBLIC: u8 = 9;
 const HASH_BYTES: usize = 16;
 
 /// The rows that tie a user to a conversation, ascending. An erasure removes them last.
-pub(super) const USER_KINDS: [Kind; 6] =
-    [Kind::Participant, Kind::SendState, Kind::ClientScope, Kind::Ban, Kind::Applicant, Kind::Invitation];
+pub(super) const USER_KINDS: [Kind; 7] =
+    [Kind::Participant, Kind::SendState, Kind::ClientScope, Kind::Ban, Kind::Applicant, Kind::Invitation, Kind::Viewer];
 
 fn hash(parts: &[&[u8]]) -> [u8; HASH_BYTES] {
     let mut context = Context::new(&SHA256);

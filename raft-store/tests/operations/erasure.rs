@@ -34,7 +34,7 @@ fn has(bytes: &[u8], user: &str) -> bool {
 }
 
 /// No row and no readable event has the user's name, which every text of theirs contains.
-async fn no_copy_is_left(world: &World, user: &str) -> Result<(), String> {
+pub(super) async fn no_copy_is_left(world: &World, user: &str) -> Result<(), String> {
     if let Some(row) = world.rows(&Entity::user(APP, user)).await.first() {
         return Err(format!("a row of the user is left: {row:?}"));
     }
@@ -52,7 +52,7 @@ async fn no_copy_is_left(world: &World, user: &str) -> Result<(), String> {
 }
 
 /// A follower who has kept every event, and obeys the notices, keeps nothing of the user that retention has not ended.
-async fn streams_say_what_to_drop(world: &World, user: &str) -> Result<(), String> {
+pub(super) async fn streams_say_what_to_drop(world: &World, user: &str) -> Result<(), String> {
     for id in IDS {
         let mut copies = BTreeMap::<u64, Event>::new();
         for event in world.written[id].iter().map(|record| decoded(id, record)) {

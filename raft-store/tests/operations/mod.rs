@@ -18,6 +18,7 @@ mod imported;
 mod inbox;
 mod keys;
 mod lifetime;
+mod live;
 mod meaning;
 mod naive;
 mod replicas;

@@ -1,7 +1,10 @@
 //! The invariant Visibility: no event or refusal reveals what its reader may not read. What a user may read is worked out
 //! from the events as they were written. What the user gets comes from the rows, by the code that brokers and gateways run.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
 use stentor_engine::{
     access::{
@@ -129,11 +132,11 @@ async fn read(world: &World, id: &str, user: &str) -> Option<(Vec<Item>, View, S
     Some((screen(user, sight).page(&view, items).unwrap(), view, sight))
 }
 
-fn screen(user: &str, sight: Sight) -> Screen<'_> {
+pub(super) fn screen(user: &str, sight: Sight) -> Screen<'_> {
     Screen { user, sight, list_subscribers: LISTERS, with_erasures: true }
 }
 
-fn events(id: &str, items: &[Item]) -> Vec<Event> {
+pub(super) fn events(id: &str, items: &[Item]) -> Vec<Event> {
     let event = |item: &Item| if let Some(item::Item::Record(it)) = &item.item { Some(decoded(id, it)) } else { None };
     items.iter().filter_map(event).collect()
 }
@@ -248,16 +251,26 @@ async fn check_outsider(world: &mut World) -> Result<(), String> {
         items.extend(records.into_iter().map(|record| Item { item: Some(item::Item::Record(record)) }));
     }
     let history = events("general", &screen(public::NOBODY, view.sight()).page(&view, items).unwrap());
-    let allowed = Allowed { seqs: (from..head.next_seq).collect(), ..Allowed::default() };
-    for event in &history {
-        if let Some(what) = allowed.leak(("news", public::NOBODY), world.now_ms, event) {
-            return Err(format!("Visibility: history reveals {what} to an outsider: {event:?}"));
+    let stored: Vec<_> = world.records("general", from).await.iter().map(|it| decoded("general", it)).collect();
+    check_outsiders_events(public::NOBODY, from..head.next_seq, &stored, &history)
+}
+
+/// Checks what an outsider got of the events `sent`: all messages, and nothing beyond the public seqs.
+pub(super) fn check_outsiders_events(
+    user: &str,
+    public_seqs: Range<u64>,
+    sent: &[Event],
+    got: &[Event],
+) -> Result<(), String> {
+    let allowed = Allowed { seqs: public_seqs.collect(), ..Allowed::default() };
+    for event in got {
+        if let Some(what) = allowed.leak(("news", user), 0, event) {
+            return Err(format!("Visibility: an outsider gets {what}: {event:?}"));
         }
     }
-    let stored = world.records("general", from).await;
-    let mut messages = stored.iter().map(|record| decoded("general", record)).filter(|it| it.header.message_no > 0);
-    let missing = messages.find(|message| history.iter().all(|event| event.header.seq != message.header.seq));
-    missing.map_or(Ok(()), |message| Err(format!("history withholds from an outsider: {message:?}")))
+    let mut messages = sent.iter().filter(|it| it.header.message_no > 0);
+    let missing = messages.find(|message| got.iter().all(|event| event.header.seq != message.header.seq));
+    missing.map_or(Ok(()), |message| Err(format!("an outsider does not get {message:?}")))
 }
 
 #[test]

@@ -27,6 +27,7 @@ import "./styles/dialogs.css";
 import { sentence } from "./text/words.js";
 import { language, t } from "./texts/index.js";
 import { App } from "./ui/App.js";
+import { watched } from "./ui/Live.js";
 import { explain, SignIn } from "./ui/SignIn.js";
 
 const ENDS_TOKEN = ["TOKEN_EXPIRED", "TOKEN_REVOKED", "UNAUTHENTICATED", "UNKNOWN_DEVICE", "WRONG_APP"];
@@ -75,6 +76,7 @@ function begin(token: string): void {
   const linked = targetOf(fragment);
   if (linked) void showMessage(chat, linked);
   else void chat.arrive(fragment.get("open") ?? history.state?.open, fragment.get("with"));
+  watched.value = fragment.get("live") ?? "";
   render(<App key={start} chat={chat} invitation={fragment.get("join")} />, root);
 }
 

@@ -98,7 +98,8 @@ impl Listing {
     }
 
     fn member(&mut self, user: &[u8], row: &ParticipantRow) -> Option<Next> {
-        let begun = self.begun.as_mut()?;
+        // A muted viewer of a live room has no stay, which an import would read as one from the first event.
+        let begun = self.begun.as_mut().filter(|_| !row.stays.is_empty())?;
         let full = if begun.members.len() == MEMBERS { Some(begun.line()) } else { None };
         let stay =
             |stay: &stentor_proto::internal::Stay| Span { from: stay.from, to: (stay.to > 0).then_some(stay.to) };

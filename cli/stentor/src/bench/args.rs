@@ -9,8 +9,8 @@ use stentor_bench::{
     parse::{rate, seconds},
     scenario::{
         connect::ConnectSettings, day::DaySettings, fanout::FanoutSettings, history::HistorySettings,
-        idle::IdleSettings, mixed::MixedSettings, presence::PresenceSettings, resume::ResumeSettings,
-        send::SendSettings, steady::SteadySettings,
+        idle::IdleSettings, live::LiveSettings, mixed::MixedSettings, presence::PresenceSettings,
+        resume::ResumeSettings, send::SendSettings, steady::SteadySettings,
     },
 };
 use stentor_cli_core::args::duration;
@@ -42,6 +42,16 @@ pub(crate) enum BenchVerb {
         load: SteadySettings,
         /// Messages per second, all conversations together
         #[arg(long, value_name = "N", default_value_t = 100.0, value_parser = rate)]
+        rate: f64,
+    },
+    /// One live room: comments within its budget, until every viewer has them
+    Live {
+        #[command(flatten)]
+        run: RunArgs,
+        #[command(flatten)]
+        load: LiveSettings,
+        /// Attempted messages per second
+        #[arg(long, value_name = "N", default_value_t = 200.0, value_parser = rate)]
         rate: f64,
     },
     /// Keep devices connected and count them by gateway; after Ctrl-C, check that each receives a message

@@ -61,6 +61,7 @@ pub(crate) async fn run(verb: BenchVerb, output: Output) -> Result<(), Failure> 
         }
         BenchVerb::Mixed { run, load } => (run, Work::Mixed(load)),
         BenchVerb::Presence { run, load, rate } => (run, Work::Presence { load, pace: pace(rate) }),
+        BenchVerb::Live { run, load, rate } => (run, Work::Live { load, pace: pace(Some(rate)) }),
         BenchVerb::Steady { run, load, rate } => (run, Work::Steady { load, pace: pace(Some(rate)) }),
         BenchVerb::Inbox { cluster, load } => {
             return Box::pin(feature::run(&cluster, Feature::Inbox(load), output)).await;

@@ -31,7 +31,7 @@ use stentor_proto::{
     method::{Method, admin, conversations},
     reason::Reason,
     v1::{
-        App, AppConfig, AppLimits, ListRequest, PutAppRequest, RatePreset, RemoveAppRequest, RemoveAppResponse,
+        App, AppConfig, AppLimits, ListRequest, Policy, PutAppRequest, RatePreset, RemoveAppRequest, RemoveAppResponse,
         SetAppConfigRequest, SigningKey, StatusRequest, UpgradeRequest,
     },
 };
@@ -205,14 +205,12 @@ impl Operator {
         for gateway in gateways {
             call::<conversations::List>(&self.api_of(app, vec![gateway])?, ListRequest::default()).await?;
         }
-        self.lift_preset(app).await
+        self.configure(app).await
     }
 
-    /// Exempts a temporary app from the cluster's preset for people, which a load exceeds by far.
-    async fn lift_preset(&self, app: &str) -> Result<(), Failure> {
-        if !Api::new(&self.context)?.call::<admin::GetSafeguards>(Default::default()).await?.people_rates {
-            return Ok(());
-        }
+    /// Exempts a temporary app from the cluster's preset for people, which a load exceeds by far, and admits its guests.
+    async fn configure(&self, app: &str) -> Result<(), Failure> {
+        let has_preset = Api::new(&self.context)?.call::<admin::GetSafeguards>(Default::default()).await?.people_rates;
         let api = if self.context.credential.app()?.as_str() == OPERATOR_APP {
             let credential = self.context.credential.for_app(ForApp { app: AppId::new(app)?, user: None });
             Api::new(&ApiContext { credential, ..self.context.clone() })?
@@ -220,7 +218,8 @@ impl Operator {
             self.api_of(app, self.addresses())?
         };
         let limits = AppLimits { preset: RatePreset::None.into(), ..Default::default() };
-        let config = Some(AppConfig { limits: Some(limits), ..Default::default() });
+        let policy = Some(Policy { guests: true, ..Default::default() });
+        let config = Some(AppConfig { limits: has_preset.then_some(limits), policy, ..Default::default() });
         call::<admin::SetAppConfig>(&api, SetAppConfigRequest { config }).await.map(drop)
     }
 

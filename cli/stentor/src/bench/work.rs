@@ -27,6 +27,7 @@ pub(super) fn check(work: &Work) -> Result<(), BenchError> {
         Work::Send { via_api: true, find_p99_ms: Some(_), .. } => {
             Err(BenchError::Settings("--find-p99 is for devices at gateways".into()))
         }
+        Work::Live { load, .. } => load.check(),
         Work::Steady { load, .. } => load.check(),
         _ => Ok(()),
     }

@@ -127,6 +127,12 @@ pub struct NeededArgs {
     /// Whether any user of the app can find, read and join the conversation
     #[arg(long, value_name = "BOOL")]
     pub(crate) public: Option<bool>,
+    /// Whether a public channel is a live room, in which users send without joining
+    #[arg(long, value_name = "BOOL")]
+    pub(crate) live: Option<bool>,
+    /// The budget of a live room, in events per second; 20 by default
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    pub(crate) live_events_per_s: Option<u32>,
 }
 
 /// What can be needed.

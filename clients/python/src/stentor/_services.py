@@ -296,7 +296,7 @@ class Messages:
 
     def send(self, request: v1.Send | None = None, *, timeout: float | None = None) -> v1.Sent:
         """Sends a message. (The request type is fully qualified because protoc would resolve `Send` to this method.)
-        Refused with PERMISSION_DENIED (a role below the send permission), MUTED, SLOW_MODE, EMPTY_BODY,
+        Refused with PERMISSION_DENIED (a role below the send permission), MUTED, SLOW_MODE, ROOM_BUSY, EMPTY_BODY,
         BODY_TOO_LARGE, BAD_CONTENT_TYPE, or MALFORMED (both `text` and `body` are set). These refusals consume the
         send number."""
         return self._client._call(Method("/stentor.v1.Messages/Send", v1.RETRY_KEYED, v1.Send, v1.Sent), request, timeout)

@@ -714,6 +714,10 @@ public protocol NativeClientProtocol: AnyObject, Sendable {
     
     func watchPresence(_ conversations: [String], _ users: [String]) async throws 
     
+    func applaud(_ conversation: String, _ reaction: Int32) async throws 
+    
+    func liveRoom(_ conversation: String) async throws  -> NativeTimeline
+    
     func timeline(_ conversation: String, _ thread: Int64?) throws  -> NativeTimeline
     
 }
@@ -1451,6 +1455,38 @@ open func watchPresence(_ conversations: [String], _ users: [String])async throw
             completeFunc: ffi_stentor_ffi_rust_future_complete_void,
             freeFunc: ffi_stentor_ffi_rust_future_free_void,
             liftFunc: { $0 },
+            errorHandler: FfiConverterTypeNativeError_lift
+        )
+}
+    
+open func applaud(_ conversation: String, _ reaction: Int32)async throws   {
+    return
+        try  await uniffiRustCallAsync(
+            rustFutureFunc: {
+                uniffi_stentor_ffi_fn_method_nativeclient_applaud(
+                        self.uniffiCloneHandle(),FfiConverterString.lower(conversation),FfiConverterInt32.lower(reaction)
+                )
+            },
+            pollFunc: ffi_stentor_ffi_rust_future_poll_void,
+            completeFunc: ffi_stentor_ffi_rust_future_complete_void,
+            freeFunc: ffi_stentor_ffi_rust_future_free_void,
+            liftFunc: { $0 },
+            errorHandler: FfiConverterTypeNativeError_lift
+        )
+}
+    
+open func liveRoom(_ conversation: String)async throws  -> NativeTimeline  {
+    return
+        try  await uniffiRustCallAsync(
+            rustFutureFunc: {
+                uniffi_stentor_ffi_fn_method_nativeclient_live_room(
+                        self.uniffiCloneHandle(),FfiConverterString.lower(conversation)
+                )
+            },
+            pollFunc: ffi_stentor_ffi_rust_future_poll_u64,
+            completeFunc: ffi_stentor_ffi_rust_future_complete_u64,
+            freeFunc: ffi_stentor_ffi_rust_future_free_u64,
+            liftFunc: FfiConverterTypeNativeTimeline_lift,
             errorHandler: FfiConverterTypeNativeError_lift
         )
 }
@@ -3947,6 +3983,14 @@ public struct TimelineState: Equatable, Hashable {
      * Why the events are missing or stale, such as `NOT_STORED`. The timeline tries again by itself.
      */
     public var failure: Failure?
+    /**
+     * Of a live room: about how many connections follow it.
+     */
+    public var viewers: Int64
+    /**
+     * Of a live room: the applause since it was opened, by the number of the reaction.
+     */
+    public var applause: [Int64]
 
     // Default memberwise initializers are never public by default, so we
     // declare one manually.
@@ -3968,7 +4012,13 @@ public struct TimelineState: Equatable, Hashable {
          */upto: Int64, 
         /**
          * Why the events are missing or stale, such as `NOT_STORED`. The timeline tries again by itself.
-         */failure: Failure?) {
+         */failure: Failure?, 
+        /**
+         * Of a live room: about how many connections follow it.
+         */viewers: Int64 = Int64(0), 
+        /**
+         * Of a live room: the applause since it was opened, by the number of the reaction.
+         */applause: [Int64] = []) {
         self.events = events
         self.pending = pending
         self.loaded = loaded
@@ -3976,6 +4026,8 @@ public struct TimelineState: Equatable, Hashable {
         self.hasNewer = hasNewer
         self.upto = upto
         self.failure = failure
+        self.viewers = viewers
+        self.applause = applause
     }
 
     
@@ -4000,7 +4052,9 @@ public struct FfiConverterTypeTimelineState: FfiConverterRustBuffer {
                 hasOlder: FfiConverterBool.read(from: &buf), 
                 hasNewer: FfiConverterBool.read(from: &buf), 
                 upto: FfiConverterInt64.read(from: &buf), 
-                failure: FfiConverterOptionTypeFailure.read(from: &buf)
+                failure: FfiConverterOptionTypeFailure.read(from: &buf), 
+                viewers: FfiConverterInt64.read(from: &buf), 
+                applause: FfiConverterSequenceInt64.read(from: &buf)
         )
     }
 
@@ -4012,6 +4066,8 @@ public struct FfiConverterTypeTimelineState: FfiConverterRustBuffer {
         FfiConverterBool.write(value.hasNewer, into: &buf)
         FfiConverterInt64.write(value.upto, into: &buf)
         FfiConverterOptionTypeFailure.write(value.failure, into: &buf)
+        FfiConverterInt64.write(value.viewers, into: &buf)
+        FfiConverterSequenceInt64.write(value.applause, into: &buf)
     }
 }
 
@@ -5931,6 +5987,31 @@ fileprivate struct FfiConverterSequenceInt32: FfiConverterRustBuffer {
 #if swift(>=5.8)
 @_documentation(visibility: private)
 #endif
+fileprivate struct FfiConverterSequenceInt64: FfiConverterRustBuffer {
+    typealias SwiftType = [Int64]
+
+    public static func write(_ value: [Int64], into buf: inout [UInt8]) {
+        let len = Int32(value.count)
+        writeInt(&buf, len)
+        for item in value {
+            FfiConverterInt64.write(item, into: &buf)
+        }
+    }
+
+    public static func read(from buf: inout (data: Data, offset: Data.Index)) throws -> [Int64] {
+        let len: Int32 = try readInt(&buf)
+        var seq = [Int64]()
+        seq.reserveCapacity(Int(len))
+        for _ in 0 ..< len {
+            seq.append(try FfiConverterInt64.read(from: &buf))
+        }
+        return seq
+    }
+}
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
 fileprivate struct FfiConverterSequenceString: FfiConverterRustBuffer {
     typealias SwiftType = [String]
 
@@ -6542,6 +6623,12 @@ private let initializationResult: InitializationResult = {
         return InitializationResult.apiChecksumMismatch
     }
     if (uniffi_stentor_ffi_checksum_method_nativeclient_watch_presence() != 16724) {
+        return InitializationResult.apiChecksumMismatch
+    }
+    if (uniffi_stentor_ffi_checksum_method_nativeclient_applaud() != 11718) {
+        return InitializationResult.apiChecksumMismatch
+    }
+    if (uniffi_stentor_ffi_checksum_method_nativeclient_live_room() != 837) {
         return InitializationResult.apiChecksumMismatch
     }
     if (uniffi_stentor_ffi_checksum_method_nativeclient_timeline() != 6160) {

@@ -69,6 +69,16 @@ public final class StentorClient: Sendable {
     Timeline(try typed { try native.timeline(conversation, thread) })
   }
 
+  /// Opens a live room for a screen, without joining it. `send` comments there.
+  public func liveRoom(_ conversation: String) async throws -> Timeline {
+    Timeline(try await cancellable { try await self.native.liveRoom(conversation) })
+  }
+
+  /// Adds one to the applause of an open live room. `reaction` is below 16; the app chooses a picture for each.
+  public func applaud(in conversation: String, reaction: Int32) async throws {
+    try await cancellable { try await self.native.applaud(conversation, reaction) }
+  }
+
   /// Returns the id of the direct conversation with a user, which it creates if there is none.
   public func direct(with user: String, encrypted: Bool = false) async throws -> String {
     try await cancellable { try await self.native.create(.direct, [user], nil, encrypted) }

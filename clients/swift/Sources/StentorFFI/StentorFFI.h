@@ -499,6 +499,16 @@ uint64_t uniffi_stentor_ffi_fn_method_nativeclient_unregister_push(uint64_t ptr
 uint64_t uniffi_stentor_ffi_fn_method_nativeclient_watch_presence(uint64_t ptr, RustBuffer conversations, RustBuffer users
 );
 #endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_APPLAUD
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_APPLAUD
+uint64_t uniffi_stentor_ffi_fn_method_nativeclient_applaud(uint64_t ptr, RustBuffer conversation, int32_t reaction
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_LIVE_ROOM
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_LIVE_ROOM
+uint64_t uniffi_stentor_ffi_fn_method_nativeclient_live_room(uint64_t ptr, RustBuffer conversation
+);
+#endif
 #ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_TIMELINE
 #define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_TIMELINE
 uint64_t uniffi_stentor_ffi_fn_method_nativeclient_timeline(uint64_t ptr, RustBuffer conversation, RustBuffer thread, RustCallStatus *_Nonnull out_status
@@ -1132,6 +1142,18 @@ uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_unregister_push(void
 #ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_WATCH_PRESENCE
 #define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_WATCH_PRESENCE
 uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_watch_presence(void
+    
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_APPLAUD
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_APPLAUD
+uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_applaud(void
+    
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_LIVE_ROOM
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_LIVE_ROOM
+uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_live_room(void
     
 );
 #endif

@@ -163,6 +163,9 @@ export class Device implements Port {
       case "signal":
         this.#at(0).down(command);
         break;
+      case "applaud":
+        this.#session.applaud(command.conversation, command.reaction);
+        break;
       case "subscribe":
         this.#subscribe(command);
         break;
@@ -244,6 +247,7 @@ export class Device implements Port {
     const foreground = all.some((wishes) => wishes.foreground);
     this.#driver.foreground = foreground;
     if (all.some((wishes) => wishes.foreground !== undefined)) this.#session.setAway(!foreground);
+    this.#session.setRooms(new Map(all.flatMap(({ rooms = [] }) => [...rooms])));
     const union = (of: "users" | "conversations"): string[] => [...new Set(all.flatMap((wishes) => wishes[of]))].sort();
     const watched = { users: union("users"), conversations: union("conversations") };
     const before = this.#session.requests.watched ?? { users: [], conversations: [] };

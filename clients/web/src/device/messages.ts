@@ -4,12 +4,13 @@ import type { Notice as EncryptionNotice } from "../gen/stentor/device/v1/device
 import type { Send, Signal } from "../gen/stentor/v1/client_pb.js";
 import type { Refusal } from "../gen/stentor/v1/event_pb.js";
 import type { Status } from "../options.js";
-import type { Call, News, Watched } from "../session/types.js";
+import type { Call, News, Rooms, Watched } from "../session/types.js";
 
 /** What one client wants of the device that it shares. */
 export interface Wishes extends Watched {
   /** None: the application does not say. */
   foreground?: boolean;
+  rooms?: Rooms;
 }
 
 /** Where a stream begins: behind a seq, behind the head, or behind the cursor in the store. */
@@ -29,6 +30,7 @@ export type Command =
   | { type: "unsubscribe"; client: string; conversation: string }
   | { type: "cursors"; conversation: string; delivered: bigint; read: bigint }
   | { type: "signal"; signal: Signal }
+  | { type: "applaud"; conversation: string; reaction: number }
   /** The machine has slept, or its network has changed. */
   | { type: "wake" }
   /** Ends the device for all of its clients, and empties its store. */

@@ -13,7 +13,7 @@ import {
   SignalRefusedSchema,
   type Welcome,
 } from "../gen/stentor/v1/client_pb.js";
-import type { Event, Item, Refusal } from "../gen/stentor/v1/event_pb.js";
+import { type Event, EventKind, type Item, type Refusal } from "../gen/stentor/v1/event_pb.js";
 import { max, min } from "../numbers.js";
 import { concat, encode, FrameReader, type GatewayFrame, MAX_FRAME_BYTES, VERSION } from "../wire/frames.js";
 import { keyCrc, readItem } from "../wire/record.js";
@@ -23,7 +23,7 @@ import { Requests } from "./requests.js";
 import { RetryBudget } from "./retry-budget.js";
 import { Sends } from "./sends.js";
 import { Stream } from "./stream.js";
-import type { Output, Patience, Watched } from "./types.js";
+import type { Output, Patience, Rooms, Watched } from "./types.js";
 
 export const BACKGROUND: Patience = { idleMs: 30_000, busyMs: 5_000, silentMs: 10_000 };
 /** While a person looks. A gateway that has died says nothing over UDP. */
@@ -85,6 +85,7 @@ export class Session {
   readonly #passed = new Map<string, bigint>();
   #connection: Connection | undefined;
   #away: boolean | undefined;
+  #rooms: Rooms = new Map();
 
   constructor(private readonly config: SessionConfig) {
     this.#draws = new Draws(config.seed);
@@ -123,6 +124,26 @@ export class Session {
     this.#streams.set(conversation, new Stream(after, this.#open?.streamed.has(conversation)));
     this.#open?.streamed.add(conversation);
     this.#open?.control.push(subscription(conversation, after));
+    if (this.#rooms.has(conversation)) this.#watchRoom(conversation);
+  }
+
+  /** Replaces the open live rooms. A viewer's stream begins only where there is no stream, and ends with its room. */
+  setRooms(rooms: Rooms): void {
+    const before = this.#rooms;
+    this.#rooms = rooms;
+    for (const conversation of new Set([...before.keys(), ...rooms.keys()])) {
+      const after = rooms.get(conversation);
+      if (after !== undefined && after !== before.get(conversation) && !this.#streams.has(conversation)) {
+        this.subscribe(conversation, after);
+        (this.#streams.get(conversation) as Stream).isViewed = true;
+      } else if (rooms.has(conversation) === before.has(conversation)) continue;
+      if (!rooms.has(conversation) && this.#streams.get(conversation)?.isViewed) this.unsubscribe(conversation);
+      this.#watchRoom(conversation);
+    }
+  }
+
+  applaud(conversation: string, reaction: number): void {
+    this.#open?.control.push(encode("applaud", { conversation, reaction }));
   }
 
   unsubscribe(conversation: string): void {
@@ -264,6 +285,11 @@ export class Session {
     if (connection?.welcome) connection.control.push(...this.requests.watch(connection.welcome.maxFrameBytes));
   }
 
+  #watchRoom(conversation: string): void {
+    const [stop, skips] = [!this.#rooms.has(conversation), this.#streams.get(conversation)?.isViewed];
+    this.#open?.control.push(encode("watchRoom", { conversation, stop, skips }));
+  }
+
   #use(conversation: string): void {
     if (!this.#passed.has(conversation)) this.#passed.set(conversation, 0n);
   }
@@ -326,6 +352,13 @@ export class Session {
       case "stentor.v1.StreamsDelayed":
         this.outputs.push({ type: "delayed", conversations: frame.conversations });
         break;
+      case "stentor.v1.Viewers":
+        this.outputs.push({ type: "viewers", viewers: frame });
+        break;
+      case "stentor.v1.Skipped":
+        if (this.#streams.get(frame.conversation)?.skip(frame.uptoSeq))
+          this.outputs.push({ type: "viewed", conversation: frame.conversation, events: [], skippedTo: frame.uptoSeq });
+        break;
       case "stentor.v1.UpToDate":
         this.outputs.push({ type: "upToDate" });
         break;
@@ -375,6 +408,7 @@ export class Session {
     for (const { conversation, seq } of cursors) {
       if (seq === undefined) connection.control.push(subscription(conversation, seq));
     }
+    for (const conversation of this.#rooms.keys()) this.#watchRoom(conversation);
     if (this.#away !== undefined) connection.control.push(encode("activity", { away: this.#away }));
     this.#watch();
     this.#sends.opened(now, welcome);
@@ -385,28 +419,36 @@ export class Session {
     const stream = this.#streams.get(conversation);
     if (!stream) return;
     const key = keyCrc(connection.welcome?.app ?? "", conversation);
-    const [events, taken]: [Event[], Item[]] = [[], []];
+    const [events, taken, viewed]: [Event[], Item[], Event[]] = [[], [], []];
     // Before they are read: what the stream has passed is handed on, also if a later item throws.
-    this.outputs.push({ type: "events", conversation, events, items: taken });
+    const output: Output = { type: "events", conversation, events, items: taken };
+    this.outputs.push(stream.isViewed ? { type: "viewed", conversation, events: viewed } : output);
     for (const item of items) {
       const event = readItem(item, key);
       if (!stream.take(event)) continue;
-      events.push(event);
-      taken.push(item);
+      if (stream.isViewed && event.kind === EventKind.PARTICIPANT_ADDED && event.subject === connection.welcome?.user) {
+        stream.isViewed = false;
+        this.outputs.push(output);
+      }
+      (stream.isViewed ? viewed : events).push(event);
+      if (!stream.isViewed) taken.push(item);
     }
   }
 
   #state(now: number, connection: Connection, state: ConversationState): void {
     const { conversation, head } = state;
     if (this.config.onlyListed && !this.#passed.has(conversation)) return;
-    if (!this.config.onlyListed && !this.#streams.has(conversation)) {
+    // An outsider's state without a stream is the late response to a subscription that has ended.
+    if (!this.config.onlyListed && !this.#streams.has(conversation) && !state.outsider) {
       this.#streams.set(conversation, new Stream(max(state.delivered, this.#passed.get(conversation) ?? 0n)));
       connection.streamed.add(conversation);
     }
-    this.#streams.get(conversation)?.state(head);
+    const stream = this.#streams.get(conversation);
+    stream?.state(head);
+    if (stream) stream.isViewed &&= state.outsider;
     this.#cursors.state(now, state);
     this.#sends.state(now, conversation, state.lastSendNo);
-    this.outputs.push({ type: "state", conversation, head });
+    if (!(stream ? stream.isViewed : state.outsider)) this.outputs.push({ type: "state", conversation, head });
   }
 
   #streamRefused(now: number, connection: Connection, conversation: string, refusal: Refusal): void {

@@ -2,12 +2,15 @@
 
 import { failure } from "../error.js";
 import type { Event } from "../gen/stentor/v1/event_pb.js";
+import { max } from "../numbers.js";
 import { firstSeq } from "../wire/record.js";
 
 export class Stream {
   /** When to subscribe again, after a refusal that may pass. */
   retryAt: number = Infinity;
   attempt = 0;
+  /** It was begun for a live room, and the user has not joined since. */
+  isViewed = false;
 
   constructor(
     /** The last seq that was handed on; none until the gateway has said where the head is. */
@@ -20,6 +23,12 @@ export class Stream {
     this.stale = false;
     this.attempt = 0;
     this.cursor ??= head;
+  }
+
+  /** Continues after a seq. False for a frame of an earlier subscription. */
+  skip(upto: bigint): boolean {
+    if (!this.stale) this.cursor = max(this.cursor ?? 0n, upto);
+    return !this.stale;
   }
 
   disconnected(): void {

@@ -11,6 +11,7 @@ import type {
   SignalRefused,
   UserPresence,
   ViewChanged,
+  Viewers,
   Welcome,
 } from "../gen/stentor/v1/client_pb.js";
 import type { Event, Item, Refusal } from "../gen/stentor/v1/event_pb.js";
@@ -24,6 +25,9 @@ export interface Watched {
   conversations: string[];
 }
 
+/** The open live rooms. For an outsider, the value is the seq after which a viewer's stream begins. */
+export type Rooms = Map<string, bigint | undefined>;
+
 /** What became of a send. With `maybeDone` nobody can tell any more whether it is an event. */
 export type SendAnswer = { sent: Sent } | { refusal: Refusal; maybeDone: boolean };
 
@@ -31,6 +35,9 @@ export type SendAnswer = { sent: Sent } | { refusal: Refusal; maybeDone: boolean
 export type News =
   /** `items` has the item of each event, for layers. */
   | { type: "events"; conversation: string; events: Event[]; items?: Item[] }
+  /** Of a viewer's stream, which no layer handles. With `skippedTo`, it has left out the events up to that seq. */
+  | { type: "viewed"; conversation: string; events: Event[]; skippedTo?: bigint }
+  | { type: "viewers"; viewers: Viewers }
   | { type: "ended"; conversation: string; refusal: Refusal }
   | { type: "state"; conversation: string; head: bigint }
   | { type: "upToDate" }

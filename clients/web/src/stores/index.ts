@@ -1,5 +1,6 @@
 // The stores' exports. Gateways serve them as /stentor-stores.js.
 
+export { LiveRoom } from "../live.js";
 export { type Author, isPost, isPostReply, isPostsChannel, type Post, Posts } from "../posts.js";
 export type { InboxStore, Unread } from "./inbox.js";
 export { type InboxItem, isHidden, isUnread, mentions, partnerOf } from "./inbox-item.js";

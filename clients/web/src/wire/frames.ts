@@ -30,6 +30,8 @@ const OF_DEVICE = {
   request: [9, pb.RequestSchema],
   signal: [128, pb.SignalSchema],
   activity: [129, pb.ActivitySchema],
+  watchRoom: [130, pb.WatchRoomSchema],
+  applaud: [131, pb.ApplaudSchema],
 } as const;
 
 const OF_GATEWAY = {
@@ -53,6 +55,8 @@ const OF_GATEWAY = {
   213: pb.ContactsChangedSchema,
   214: pb.SignalRefusedSchema,
   215: pb.StreamsDelayedSchema,
+  216: pb.ViewersSchema,
+  217: pb.SkippedSchema,
 } as const;
 
 export type GatewayFrame = MessageShape<(typeof OF_GATEWAY)[keyof typeof OF_GATEWAY]>;

@@ -9,7 +9,7 @@ use stentor_engine::{
 };
 use stentor_proto::{
     ids::{AppId, ConversationId},
-    internal::{Audience, ClientKey, Predecessor, Read, ReadThread, RunItem, SendRun},
+    internal::{Audience, ClientKey, Heads, Predecessor, Read, ReadThread, RunItem, SendRun},
     method::messages::{self, CountReceipts},
     reason::Reason,
     v1::{
@@ -236,7 +236,24 @@ impl Handlers {
         if claims.device.is_none() {
             return Err(Reason::UnknownDevice.with("the token names no device"));
         }
-        let state = self.state(claims, &conversation_id(&request.conversation)?).await?;
+        let conversation = conversation_id(&request.conversation)?;
+        // The viewers of a live room send too.
+        let heads = Heads {
+            app: claims.app.to_string(),
+            user: claims.user.to_string(),
+            device: super::device(claims),
+            conversations: vec![request.conversation],
+            audience: Audience::Public as i32,
+            ..Heads::default()
+        };
+        let ask = || async {
+            let shard = self.shard_of(&claims.app, conversation.as_str())?.0;
+            self.cluster.heads(Heads { shard, ..heads.clone() }).await
+        };
+        let state = super::splits::regrouped(ask).await?.pop().ok_or(Reason::Internal)?;
+        if let Some(refusal) = state.refusal {
+            return Err(refusal);
+        }
         Ok(SendStateResponse { last: state.last_send_no, done_no: state.done_no })
     }
 }

@@ -13,7 +13,7 @@ use stentor_engine::{
 use stentor_proto::{
     Bytes,
     ids::key_crc,
-    internal::{PollRules, Relate},
+    internal::{Audience, PollRules, Relate},
     reason::Reason,
     record,
     v1::{
@@ -63,7 +63,7 @@ impl Handlers {
 
     /// Puts other words in the place of a message's.
     pub async fn edit(&self, claims: &Claims, request: EditRequest) -> Result<RelateResponse, Refusal> {
-        let earlier = self.earlier(claims, &request.conversation, request.seq).await?;
+        let earlier = self.earlier_as_viewer(claims, &request.conversation, request.seq).await?;
         // A user can have the same id as the admin who sent it.
         if earlier.is_system && !claims.admin {
             return Err(Reason::AdminOnly.with("only an admin token can edit a system message"));
@@ -102,7 +102,8 @@ impl Handlers {
 
     /// Takes a message's content away.
     pub async fn delete(&self, claims: &Claims, request: DeleteRequest) -> Result<RelateResponse, Refusal> {
-        let Earlier { author, answers, .. } = self.earlier(claims, &request.conversation, request.seq).await?;
+        let Earlier { author, answers, .. } =
+            self.earlier_as_viewer(claims, &request.conversation, request.seq).await?;
         let recording = self.begin_act((claims.admin || author != claims.user.as_str()).then(|| {
             let act = self.act(claims, "Messages/Delete", Repeats::Event);
             act.about(&request.conversation, request.seq, &String::from_utf8_lossy(&author))
@@ -127,7 +128,8 @@ impl Handlers {
 
     /// Chooses in a poll.
     pub async fn vote(&self, claims: &Claims, request: VoteRequest) -> Result<RelateResponse, Refusal> {
-        let Earlier { poll, edited_seq, .. } = self.earlier(claims, &request.conversation, request.seq).await?;
+        let Earlier { poll, edited_seq, .. } =
+            self.earlier_as_viewer(claims, &request.conversation, request.seq).await?;
         let mut choices = request.choices;
         choices.sort_unstable();
         let invalid = poll.map_or(no_poll(request.seq), |PollRules { options, choices: max, .. }| {
@@ -184,7 +186,29 @@ impl Handlers {
         }
     }
 
+    /// As [`Self::earlier`], also for an outsider of a public conversation. `apply` knows whether that is a live room.
+    async fn earlier_as_viewer(&self, claims: &Claims, conversation: &str, seq: u64) -> Result<Earlier, Refusal> {
+        match self.read_earlier(claims, conversation, seq).await {
+            Err(refusal) if refusal.reason == Reason::NotAParticipant.code() => {}
+            earlier => return earlier,
+        }
+        match Box::pin(self.read_earlier_for(claims, Audience::Public, conversation, seq)).await {
+            Err(refusal) if !refusal.retryable => Ok(Earlier::default()),
+            earlier => earlier,
+        }
+    }
+
     pub(super) async fn read_earlier(&self, claims: &Claims, conversation: &str, seq: u64) -> Result<Earlier, Refusal> {
+        self.read_earlier_for(claims, Audience::Unspecified, conversation, seq).await
+    }
+
+    async fn read_earlier_for(
+        &self,
+        claims: &Claims,
+        audience: Audience,
+        conversation: &str,
+        seq: u64,
+    ) -> Result<Earlier, Refusal> {
         let after_seq = seq.checked_sub(1).ok_or_else(|| Reason::UnknownEvent.refusal())?;
         let asked = HistoryRequest {
             conversation: conversation.to_owned(),
@@ -193,7 +217,7 @@ impl Handlers {
             with_deleted: true,
             ..HistoryRequest::default()
         };
-        let page = self.history(claims, asked, 1).await?;
+        let page = self.history_for(claims, audience, asked, 1).await?;
         let Some(Item { item: Some(item::Item::Record(event)) }) = page.items.first() else {
             return Err(Reason::UnknownEvent.refusal());
         };

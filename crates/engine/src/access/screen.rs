@@ -119,6 +119,11 @@ impl Restricted {
         })
     }
 
+    /// Whether the event has this user as its sender or subject. All others with one sight get it alike.
+    pub fn names(&self, user: &str) -> bool {
+        self.sender == user || self.subject == user
+    }
+
     /// `covers` says whether the reader took part at a seq. `None`: the sight cannot tell.
     fn shown(&self, screen: &Screen<'_>, covers: impl Fn(u64) -> Option<bool>) -> Option<Shown> {
         let (is_sender, is_subject) = (self.sender == screen.user, self.subject == screen.user);
@@ -166,7 +171,7 @@ fn record_item(record: Bytes) -> Item {
 }
 
 /// The body of a record whose length has been checked.
-fn body(record: &Bytes) -> Bytes {
+pub(crate) fn body(record: &Bytes) -> Bytes {
     let header_len = record.first_chunk().map_or(0, |len| u32::from_le_bytes(*len) as usize);
     record.slice((record::PREFIX_BYTES + header_len).min(record.len())..)
 }
@@ -179,16 +184,22 @@ impl Screen<'_> {
         }
         let mut items: Option<Vec<Item>> = None;
         for event in restricted {
-            let is_stale = event.changes_inviters || event.changes_subject && event.subject == self.user;
+            let is_stale = event.changes_inviters && !self.sight.conceals(Role::Unspecified)
+                || event.changes_subject && event.subject == self.user;
             let shown = match event.shown(self, |seq| self.sight.covers(seq)).filter(|_| !is_stale) {
-                None | Some(Shown::Trimmed) => return Live::Pull,
+                None => return Live::Pull,
+                Some(Shown::Trimmed) if self.sight.covers(0).is_none() => return Live::Pull,
                 Some(Shown::Whole) => continue,
                 Some(shown) => shown,
             };
             let items = items.get_or_insert_with(|| records.iter().cloned().map(record_item).collect());
             let at = event.seq.saturating_sub(first.0) as usize;
             let (Some(item), Some(record)) = (items.get_mut(at), records.get(at)) else { return Live::Pull };
-            *item = event.item(shown, record);
+            let covers = |seq| self.sight.covers(seq) == Some(true);
+            let Ok(trimmed) = (if shown == Shown::Trimmed { trim(covers, record) } else { Ok(None) }) else {
+                return Live::Pull;
+            };
+            *item = trimmed.map_or_else(|| event.item(shown, record), record_item);
         }
         items.map_or(Live::Shared, Live::Own)
     }
@@ -226,16 +237,16 @@ impl Screen<'_> {
             // A full sight leaves open only whether a muted reader invites.
             _ => event.shown(self, |seq| Some(view.covers(seq))).unwrap_or(Shown::Hidden),
         };
-        let trimmed = if shown == Shown::Trimmed { trim(view, record)? } else { None };
+        let trimmed = if shown == Shown::Trimmed { trim(|seq| view.covers(seq), record)? } else { None };
         Ok(trimmed.map_or_else(|| event.item(shown, record), record_item))
     }
 }
 
 /// The record of an erasure with only the seqs at which the reader took part; `None` if there are none.
-fn trim(view: &View, record: &Bytes) -> Result<Option<Bytes>, BadRecord> {
+fn trim(covers: impl Fn(u64) -> bool, record: &Bytes) -> Result<Option<Bytes>, BadRecord> {
     let mut erasure = Erasure::decode(body(record)).unwrap_or_default();
     for seqs in [&mut erasure.contents, &mut erasure.senders, &mut erasure.subjects] {
-        seqs.retain(|&seq| view.covers(seq));
+        seqs.retain(|&seq| covers(seq));
     }
     let Some((from_seq, about_seq)) = erasure.span() else { return Ok(None) };
     let header = EventHeader { from_seq, about_seq, ..header(record)? };

@@ -45,6 +45,9 @@ impl Operation for Create {
     const SCOPE: Scope = Scope::Conversation;
 
     fn since(&self) -> ApplyLevel {
+        if self.setup.as_ref().and_then(|setup| setup.permissions.as_ref()).is_some_and(super::live::is_used) {
+            return super::live::SINCE;
+        }
         let has_encryption = self.encrypted || self.encryption_mode != 0;
         if self.setup.is_some() || !self.admissions.is_empty() || has_encryption { LEVEL_5 } else { Self::SINCE }
     }

@@ -23,6 +23,7 @@ pub mod guard;
 pub(crate) mod hold;
 pub mod invitation;
 pub mod leaving;
+pub mod live;
 mod mentions;
 pub(crate) mod message_request;
 mod opened;

@@ -46,7 +46,7 @@ pub fn widen(view: View, (access, ban): (Option<&Row>, Option<&Row>), now: Stamp
 pub fn close(row: &mut Row) {
     if let Row::Access(row) = row {
         row.public_from = 0;
-        row.permissions.iter_mut().for_each(|permissions| permissions.public = None);
+        row.permissions.iter_mut().for_each(|set| (set.public, set.live) = (None, None));
     }
 }
 

@@ -355,9 +355,9 @@ pub(super) fn apply<R: Rows>(txn: &mut Txn<'_, R>, run: &SendRun) -> Result<Vec<
         let Some(item) = run.items.get(*place) else { continue };
         let may_send = voice.may_send(txn.ctx.shown()).and_then(|()| voice.may_use(item, actor, head.as_ref()));
         let may_send = may_send.and(super::direct::check_recipient(txn, head.as_ref()));
-        let outcome = match decide(item, head.as_mut(), may_send, (&key, &beside), rules) {
+        let charge = || voice.charge(item, txn.ctx.shown());
+        let outcome = match decide(item, head.as_mut(), (may_send, charge), (&key, &beside), rules) {
             Ok(Decision::Append(head)) => {
-                voice.has_sent(txn.ctx.shown());
                 head.messages += u64::from(txn.ctx.level >= COUNTED && !item.silent);
                 let seq = Seq(head.next_seq);
                 let (vanishes, files) = (beside.count(item, actor, seq), beside.files.take(item, seq));
@@ -440,7 +440,7 @@ enum Decision<'h> {
 fn decide<'h>(
     item: &RunItem,
     head: Option<&'h mut ConversationRow>,
-    may_send: Result<(), Denied>,
+    (may_send, charge): (Result<(), Denied>, impl FnOnce() -> Result<(), Denied>),
     (key, Beside { answers, files, .. }): (&Key, &Beside),
     rules: &Rules,
 ) -> Result<Decision<'h>, Denied> {
@@ -474,7 +474,7 @@ fn decide<'h>(
     files.check(item, head)?;
     match *key {
         Key::Refused(reason) => Err(reason.into()),
-        _ => Ok(Decision::Append(head)),
+        _ => charge().map(|()| Decision::Append(head)),
     }
 }
 

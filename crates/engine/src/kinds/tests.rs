@@ -62,6 +62,8 @@ fn sample(kind: Kind) -> Option<Row> {
         }.into(),
         Kind::Hold => HoldRow { since_ms: 1, by: user }.into(),
         Kind::Access => AccessRow::default().into(),
+        Kind::RoomBudget => internal::RoomBudgetRow::default().into(),
+        Kind::Viewer => internal::ViewerRow::default().into(),
         Kind::Ban => BanRow { by: user, ..Default::default() }.into(),
         Kind::Links => LinksRow { links: vec![LinkRow { by: user, ..Default::default() }] }.into(),
         Kind::Applicant => ApplicantRow::default().into(),

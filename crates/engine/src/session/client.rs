@@ -14,6 +14,7 @@ mod output;
 mod presence;
 mod receive;
 mod retry_budget;
+mod rooms;
 mod stream;
 mod transmit;
 mod vigil;
@@ -158,6 +159,7 @@ pub struct DeviceSession<S, R> {
     /// Of the gateway on this connection.
     limits: Limits,
     app: String,
+    user: String,
     conversations: HashMap<ConversationId, Conversation<S>, FixedState>,
     control: VecDeque<ClientFrame>,
     ready: VecDeque<ConversationId>,
@@ -182,6 +184,7 @@ pub struct DeviceSession<S, R> {
     /// The time of the last timeout or slow pong.
     long_silence_at: Option<u64>,
     presence: Presence,
+    rooms: BTreeMap<ConversationId, rooms::Room>,
     /// See [`DeviceSession::take_retry_reason`].
     retry_reason: Option<Box<v1::Refusal>>,
     send_retries: RetryBudget,
@@ -230,6 +233,7 @@ impl<S, R> DeviceSession<S, R> {
             phase: Phase::Offline,
             limits: Limits::default(),
             app: String::new(),
+            user: String::new(),
             conversations: HashMap::with_hasher(FixedState::with_seed(seed)),
             control: VecDeque::new(),
             ready: VecDeque::new(),
@@ -248,6 +252,7 @@ impl<S, R> DeviceSession<S, R> {
             times: Times::default(),
             long_silence_at: None,
             presence: Presence::default(),
+            rooms: BTreeMap::new(),
             retry_reason: None,
             send_retries: RetryBudget::default(),
             stream_retries: RetryBudget::default(),
@@ -277,6 +282,7 @@ impl<S, R> DeviceSession<S, R> {
     /// Begins a conversation's stream, or begins it anew elsewhere.
     pub fn subscribe(&mut self, id: &ConversationId, start: Start) -> Result<(), Full> {
         let open = self.phase == Phase::Open;
+        self.stop_viewing(id);
         let conversation = self.conversation(id).ok_or(Full::Conversations)?;
         conversation.stream = Some(Stream::new(start, open && conversation.streamed));
         conversation.streamed = open;

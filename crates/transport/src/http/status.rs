@@ -140,7 +140,8 @@ fn code(reason: Reason) -> Code {
         FeedTaken => Code::Aborted,
         WrongShard => Code::Unavailable,
         CannotSplit | CallEnded | CallAnswered | NotInCall | NoTurnServer => Code::FailedPrecondition,
-        CallFull | ArchiveFull => Code::ResourceExhausted,
+        CallFull | ArchiveFull | RoomBusy => Code::ResourceExhausted,
+        NotAPublicChannel => Code::FailedPrecondition,
         EncryptionRequired | EncryptionForbidden | NotEncrypted | CommitNeeded | WrongUserKey => {
             Code::FailedPrecondition
         }

@@ -7,17 +7,18 @@ use hashbrown::HashMap;
 use stentor_engine::{
     access::{screen::Live, sight::Sight},
     conversation::public::NOBODY,
-    delivery::{Deliver, Delivery, HeadNews, Next, Step, run_of_items},
+    delivery::{Deliver, Delivery, HeadNews, Next, Run, Step, run_of_items},
     limits,
     session::{client::credit_cost, frames::fitting},
     slots::is_wrong_shard,
 };
 use stentor_proto::{
+    Bytes,
     frame::ServerFrame,
     ids::{Seq, ShardId},
     internal::{self, Audience, gateway_frame::Frame},
     reason::Reason,
-    v1::{self, ConversationState, Item, Refusal, item},
+    v1::{self, ConversationState, Item, Refusal},
 };
 
 use super::{Followed, From, Session, Streams};
@@ -158,22 +159,25 @@ impl Session {
 
     /// A live push.
     pub(in crate::session) fn live(&mut self, place: Place, push: &Arc<Push>) {
-        let (frame, _) = push.for_device(self.frame_bytes);
-        let fits = frame.len() <= self.room_bytes() || self.out.bytes() == 0;
-        let screened = self.screen_push(place, push);
-        let run = push.run.for_user(self.who.user.as_str());
         let is_outside = self.streams.outside.contains(&place);
+        let (shared, screened) = match is_outside.then(|| self.outsiders_frame(place, push)).flatten() {
+            Some((frame, credit_bytes)) => ((frame, *credit_bytes), None),
+            None => (push.for_device(self.frame_bytes), Some(self.screen_push(place, push))),
+        };
+        let is_shared = matches!(screened, None | Some(Live::Shared));
+        let fits = shared.0.len() <= self.room_bytes() || self.out.bytes() == 0;
+        let run = if is_outside { push.run.for_outsider() } else { push.run.for_user(self.who.user.as_str()) };
         // An outsider reads such events as a page, for which the broker checks access again.
-        let must_pull = is_outside && (push.run.changes_access_of(self.who.user.as_str()) || run.removed_at.is_some());
-        let has_room = fits && self.credit.left() > 0 && !must_pull && screened != Live::Pull;
+        let must_pull = is_outside && push.run.changes_access_of(self.name()) || screened == Some(Live::Pull);
+        let has_room = fits && self.credit.left() > 0 && !must_pull;
         let id = match self.streams.at(place) {
             Some(Followed::Awake(id)) => id,
             Some(Followed::Resting(_)) => {
                 let step = Delivery::live_at(push.before).live(run, has_room);
-                if step.next == Next::Wait && screened == Live::Shared {
-                    return if step.deliver == Deliver::All {
-                        self.hand_on(push)
-                    };
+                match step.deliver {
+                    Deliver::Nothing if step.next == Next::Wait => return,
+                    Deliver::All if is_shared => return self.hand_on(shared, run),
+                    _ => {}
                 }
                 let Some(id) = self.wake(place, push.before) else { return };
                 id
@@ -183,31 +187,32 @@ impl Session {
         let Some(stream) = self.streams.streams.get_mut(&id) else { return };
         let was_live = stream.delivery.is_live();
         let step = stream.delivery.live(run, has_room);
-        if was_live && step.deliver == Deliver::Nothing && step.next == Next::Hungry && screened != Live::Pull {
+        if was_live && step.next == Next::Hungry && !must_pull {
             self.core.metrics.dropped_pushes.inc();
         }
-        match (step.deliver, screened) {
-            (Deliver::Nothing, _) => {}
-            (Deliver::All, Live::Shared) => self.hand_on(push),
-            (deliver, screened) => {
-                let last = if let Deliver::UpTo(last) = deliver { last } else { run.last };
-                let count = (last.0 + 1).saturating_sub(run.first.0) as usize;
-                let records = push.records.iter().map(|r| Item { item: Some(item::Item::Record(r.clone())) });
-                let mut items = if let Live::Own(items) = screened { items } else { records.collect() };
-                items.truncate(count);
-                let conversation = stream.conversation.as_str().to_owned();
-                self.push_items(conversation, items);
-                self.core.metrics.delivered_events.inc_by(count as u64);
+        let (first, last) = match step.deliver {
+            Deliver::Nothing => return self.carry_out(id, step, None),
+            Deliver::All if is_shared => {
+                self.hand_on(shared, run);
+                return self.carry_out(id, step, None);
             }
-        }
+            Deliver::All => (run.first, run.last),
+            Deliver::UpTo(last) => (run.first, last),
+            Deliver::From(first) => (first, run.last),
+        };
+        let conversation = stream.conversation.as_str().to_owned();
+        let screened = screened.unwrap_or_else(|| self.screen_push(place, push));
+        let items = if let Live::Own(items) = screened { items } else { push.items() };
+        let items: Vec<Item> = (run.first.0..=last.0).zip(items).filter(|it| it.0 >= first.0).map(|it| it.1).collect();
+        self.core.metrics.delivered_events.inc_by(items.len() as u64);
+        self.push_items(conversation, items);
         self.carry_out(id, step, None);
     }
 
-    fn hand_on(&mut self, push: &Push) {
-        let (frame, credit_bytes) = push.for_device(self.frame_bytes);
+    fn hand_on(&mut self, (frame, credit_bytes): (&Bytes, u64), run: Run) {
         self.out.push_shared(frame.clone());
         self.credit.spend(credit_bytes);
-        self.core.metrics.delivered_events.inc_by(push.run.last.0 - push.run.first.0 + 1);
+        self.core.metrics.delivered_events.inc_by(run.last.0 - run.first.0 + 1);
     }
 
     /// What may still be queued, pages under way counted as if they were there.
@@ -226,6 +231,14 @@ impl Session {
             let audience = self.audience();
             let max_bytes = limits::SESSION_PAGE_BYTES.min(self.credit.left());
             let Some(stream) = self.streams.streams.get_mut(&id) else { continue };
+            let may_skip = self.watched_rooms.iter().any(|(room, skips)| *skips && *room == stream.conversation);
+            if may_skip
+                && self.streams.outside.contains(&stream.place)
+                && let Some(Seq(upto_seq)) = stream.delivery.skip(limits::VIEWER_BACKLOG_EVENTS)
+            {
+                stream.has_skipped = true;
+                self.out.push(v1::Skipped { conversation: stream.conversation.as_str().into(), upto_seq });
+            }
             let Some(pull) = stream.delivery.pull(max_bytes) else { continue };
             // Streams without a leader would hold all of the session's page reads until those time out.
             if self.streams.has_met_outage && !self.core.is_registered(stream.place) {
@@ -277,8 +290,9 @@ impl Session {
             }
         };
         self.streams.sights.set(stream.place, Sight::from_wire(page.sight));
-        if !page.outsider {
-            self.streams.outside.remove(&stream.place);
+        if !page.outsider && self.streams.outside.remove(&stream.place) && stream.has_skipped {
+            // The device may have skipped its user's joining, and learns of it by subscribing again.
+            return self.stream_refused(id, Reason::Unavailable.refusal());
         }
         // No removal ends an outsider's stream.
         let user = if page.outsider { NOBODY } else { self.who.user.as_str() };

@@ -8,9 +8,10 @@ use stentor_engine::{
     },
     limits,
     rules::LEVEL_5,
+    session::client::credit_cost,
 };
 use stentor_proto::{
-    Bytes,
+    Bytes, Message,
     frame::{PREFIX_BYTES, ServerFrame},
     v1::{self, Role},
 };
@@ -18,7 +19,7 @@ use stentor_proto::{
 use super::{Followed, Session};
 use crate::{
     fanout::{Place, grow},
-    inbox::Push,
+    inbox::{Push, Screened},
 };
 
 /// The sights of a session's streams, sorted by place. [`Sight::PLAIN`] takes no entry, any other 12 bytes.
@@ -57,8 +58,28 @@ impl Session {
         if self.admin { sight.of_admin() } else { sight }
     }
 
+    /// The frame of a push that has withheld events, and its cost in credit. All outsiders whom it does not name share it.
+    pub(super) fn outsiders_frame<'p>(&self, place: Place, push: &'p Push) -> Option<&'p (Bytes, u64)> {
+        let is_named = push.run.restricted.iter().any(|event| event.names(self.name()));
+        if push.run.restricted.is_empty() || push.run.has_erased || push.short.is_some() || is_named {
+            return None;
+        }
+        let sight = self.sight(place);
+        let screened = push.for_outsiders[usize::from(self.with_erasures)].get_or_init(|| {
+            let Live::Own(items) = self.screen_push(place, push) else { return Screened { sight, frame: None } };
+            let credit_bytes = items.iter().map(credit_cost).sum();
+            let events = v1::Events::decode(push.frame.slice(PREFIX_BYTES..)).unwrap_or_default();
+            let frame = ServerFrame::Events(v1::Events { items, ..events }).to_bytes();
+            Screened { sight, frame: Some((frame, credit_bytes)) }
+        });
+        screened.frame.as_ref().filter(|_| screened.sight == sight)
+    }
+
     /// How this session gets a push.
     pub(super) fn screen_push(&self, place: Place, push: &Push) -> Live {
+        if push.run.has_erased && !self.with_deleted {
+            return Live::Pull;
+        }
         if push.run.restricted.is_empty() {
             return Live::Shared;
         }
@@ -77,12 +98,18 @@ impl Session {
         config.and_then(|config| Some(config.policy.as_ref()?.list_subscribers())).unwrap_or_default()
     }
 
-    /// Handles the hints that not every reader gets: expiry, and receipts in a channel. False for all others.
+    /// Handles the hints that not every reader gets: expiry, viewers, and receipts in a channel. False for all others.
     pub(in crate::session) fn screen_hint(&mut self, place: Place, frame: &Bytes) -> bool {
         let is = |like: ServerFrame| frame.get(PREFIX_BYTES - 1) == Some(&like.kind());
         if is(v1::Expired::default().into()) {
             let has_room = self.out.bytes() < 2 * limits::SESSION_QUEUE_BYTES;
             if self.with_erasures && has_room && self.is_running(place) {
+                self.out.push_shared(frame.clone());
+            }
+            return true;
+        }
+        if is(v1::Viewers::default().into()) {
+            if self.wants_viewers(frame) && self.out.bytes() < limits::SESSION_QUEUE_BYTES && self.is_running(place) {
                 self.out.push_shared(frame.clone());
             }
             return true;

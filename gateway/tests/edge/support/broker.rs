@@ -558,7 +558,7 @@ impl State {
         };
         let stream = self.streams.iter_mut().find(|s| s.id == stream).unwrap();
         stream.interest.insert(topic(&interest.conversation, &interest.user));
-        interest_state::Result::Registered(internal::Registered { head, term: self.term })
+        interest_state::Result::Registered(internal::Registered { head, term: self.term, is_live_room: false })
     }
 }
 

@@ -133,7 +133,7 @@ export class Room {
   }
 
   /** What is offered. The server decides. */
-  may(what: Exclude<keyof Permissions, "slowModeS" | "public" | `$${string}`>): boolean {
+  may(what: Exclude<keyof Permissions, "slowModeS" | "public" | `live${string}` | `$${string}`>): boolean {
     const isForAll = ["send", "react", "pin"].includes(what);
     const needed = this.shown.value?.permissions?.[what];
     return needed === undefined ? isForAll : this.role >= needed;

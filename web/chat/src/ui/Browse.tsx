@@ -9,6 +9,7 @@ import { PAUSE_MS, QUERY_CHARACTERS } from "../model/choice.js";
 import { useStore } from "../model/mirror.js";
 import { sentence } from "../text/words.js";
 import { t } from "../texts/index.js";
+import { watched } from "./Live.js";
 import { Avatar } from "./parts.js";
 
 const ROWS = 30;
@@ -100,6 +101,10 @@ function Found({ chat, found, problem, onClose }: FoundProps): VNode {
     onClose();
     chat.open(conversation);
   };
+  const watch = (): void => {
+    onClose();
+    watched.value = conversation;
+  };
   const size = kind === ConversationKind.CHANNEL ? t.people.channelOf : t.people.groupOf;
   return (
     <li>
@@ -113,6 +118,11 @@ function Found({ chat, found, problem, onClose }: FoundProps): VNode {
         </span>
       </span>
       <span class="chips">
+        {found.live && (
+          <button type="button" onClick={watch}>
+            {t.live.watch}
+          </button>
+        )}
         <button type="button" onClick={() => enter().catch((error) => (problem.value = sentence(error)))}>
           {isJoined ? t.people.open : t.people.join}
         </button>

@@ -2115,18 +2115,20 @@ class ListPublicResponse(_message.Message):
     def __init__(self, conversations: _Optional[_Iterable[_Union[PublicConversation, _Mapping]]] = ..., next: _Optional[str] = ..., partial: bool = ...) -> None: ...
 
 class PublicConversation(_message.Message):
-    __slots__ = ("conversation", "kind", "participants", "title", "picture")
+    __slots__ = ("conversation", "kind", "participants", "title", "picture", "live")
     CONVERSATION_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     PARTICIPANTS_FIELD_NUMBER: _ClassVar[int]
     TITLE_FIELD_NUMBER: _ClassVar[int]
     PICTURE_FIELD_NUMBER: _ClassVar[int]
+    LIVE_FIELD_NUMBER: _ClassVar[int]
     conversation: str
     kind: _event_pb2.ConversationKind
     participants: int
     title: str
     picture: str
-    def __init__(self, conversation: _Optional[str] = ..., kind: _Optional[_Union[_event_pb2.ConversationKind, str]] = ..., participants: _Optional[int] = ..., title: _Optional[str] = ..., picture: _Optional[str] = ...) -> None: ...
+    live: bool
+    def __init__(self, conversation: _Optional[str] = ..., kind: _Optional[_Union[_event_pb2.ConversationKind, str]] = ..., participants: _Optional[int] = ..., title: _Optional[str] = ..., picture: _Optional[str] = ..., live: bool = ...) -> None: ...
 
 class SearchUsersRequest(_message.Message):
     __slots__ = ("query", "after", "limit", "allow_partial")

@@ -202,6 +202,24 @@ class Activity(_message.Message):
     away: bool
     def __init__(self, away: bool = ...) -> None: ...
 
+class WatchRoom(_message.Message):
+    __slots__ = ("conversation", "stop", "skips")
+    CONVERSATION_FIELD_NUMBER: _ClassVar[int]
+    STOP_FIELD_NUMBER: _ClassVar[int]
+    SKIPS_FIELD_NUMBER: _ClassVar[int]
+    conversation: str
+    stop: bool
+    skips: bool
+    def __init__(self, conversation: _Optional[str] = ..., stop: bool = ..., skips: bool = ...) -> None: ...
+
+class Applaud(_message.Message):
+    __slots__ = ("conversation", "reaction")
+    CONVERSATION_FIELD_NUMBER: _ClassVar[int]
+    REACTION_FIELD_NUMBER: _ClassVar[int]
+    conversation: str
+    reaction: int
+    def __init__(self, conversation: _Optional[str] = ..., reaction: _Optional[int] = ...) -> None: ...
+
 class Ping(_message.Message):
     __slots__ = ("token",)
     TOKEN_FIELD_NUMBER: _ClassVar[int]
@@ -1119,6 +1137,24 @@ class StreamsDelayed(_message.Message):
     conversations: _containers.RepeatedScalarFieldContainer[str]
     count: int
     def __init__(self, conversations: _Optional[_Iterable[str]] = ..., count: _Optional[int] = ...) -> None: ...
+
+class Viewers(_message.Message):
+    __slots__ = ("conversation", "count", "applause")
+    CONVERSATION_FIELD_NUMBER: _ClassVar[int]
+    COUNT_FIELD_NUMBER: _ClassVar[int]
+    APPLAUSE_FIELD_NUMBER: _ClassVar[int]
+    conversation: str
+    count: int
+    applause: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, conversation: _Optional[str] = ..., count: _Optional[int] = ..., applause: _Optional[_Iterable[int]] = ...) -> None: ...
+
+class Skipped(_message.Message):
+    __slots__ = ("conversation", "upto_seq")
+    CONVERSATION_FIELD_NUMBER: _ClassVar[int]
+    UPTO_SEQ_FIELD_NUMBER: _ClassVar[int]
+    conversation: str
+    upto_seq: int
+    def __init__(self, conversation: _Optional[str] = ..., upto_seq: _Optional[int] = ...) -> None: ...
 
 class Sent(_message.Message):
     __slots__ = ("conversation", "send_no", "seq", "stamp_ms", "repeat", "more")

@@ -561,7 +561,7 @@ class PollResult(_message.Message):
     def __init__(self, votes: _Optional[_Iterable[int]] = ..., own: _Optional[_Iterable[int]] = ..., voters: _Optional[int] = ..., ended: bool = ...) -> None: ...
 
 class Permissions(_message.Message):
-    __slots__ = ("send", "react", "pin", "invite", "change_details", "delete_messages", "slow_mode_s", "public")
+    __slots__ = ("send", "react", "pin", "invite", "change_details", "delete_messages", "slow_mode_s", "public", "live", "live_events_per_s")
     SEND_FIELD_NUMBER: _ClassVar[int]
     REACT_FIELD_NUMBER: _ClassVar[int]
     PIN_FIELD_NUMBER: _ClassVar[int]
@@ -570,6 +570,8 @@ class Permissions(_message.Message):
     DELETE_MESSAGES_FIELD_NUMBER: _ClassVar[int]
     SLOW_MODE_S_FIELD_NUMBER: _ClassVar[int]
     PUBLIC_FIELD_NUMBER: _ClassVar[int]
+    LIVE_FIELD_NUMBER: _ClassVar[int]
+    LIVE_EVENTS_PER_S_FIELD_NUMBER: _ClassVar[int]
     send: Role
     react: Role
     pin: Role
@@ -578,7 +580,9 @@ class Permissions(_message.Message):
     delete_messages: Role
     slow_mode_s: int
     public: bool
-    def __init__(self, send: _Optional[_Union[Role, str]] = ..., react: _Optional[_Union[Role, str]] = ..., pin: _Optional[_Union[Role, str]] = ..., invite: _Optional[_Union[Role, str]] = ..., change_details: _Optional[_Union[Role, str]] = ..., delete_messages: _Optional[_Union[Role, str]] = ..., slow_mode_s: _Optional[int] = ..., public: bool = ...) -> None: ...
+    live: bool
+    live_events_per_s: int
+    def __init__(self, send: _Optional[_Union[Role, str]] = ..., react: _Optional[_Union[Role, str]] = ..., pin: _Optional[_Union[Role, str]] = ..., invite: _Optional[_Union[Role, str]] = ..., change_details: _Optional[_Union[Role, str]] = ..., delete_messages: _Optional[_Union[Role, str]] = ..., slow_mode_s: _Optional[int] = ..., public: bool = ..., live: bool = ..., live_events_per_s: _Optional[int] = ...) -> None: ...
 
 class AccessChange(_message.Message):
     __slots__ = ("permissions", "restriction", "lifted", "until_ms", "link", "revoked", "refused")
@@ -673,7 +677,7 @@ class SeqRange(_message.Message):
     def __init__(self, to: _Optional[int] = ..., **kwargs) -> None: ...
 
 class Conversation(_message.Message):
-    __slots__ = ("conversation", "kind", "head", "version", "epoch", "participants", "role", "since_seq", "read", "unread", "newest_ms", "max_body_bytes", "details", "pinned", "view", "permissions", "muted", "muted_until_ms", "mentions", "request_pending", "space", "last_message_seq", "ownerless", "conceal_subscribers", "call", "last_call_seq", "encrypted")
+    __slots__ = ("conversation", "kind", "head", "version", "epoch", "participants", "role", "since_seq", "read", "unread", "newest_ms", "max_body_bytes", "details", "pinned", "view", "permissions", "muted", "muted_until_ms", "mentions", "request_pending", "space", "last_message_seq", "ownerless", "conceal_subscribers", "call", "last_call_seq", "encrypted", "viewers")
     CONVERSATION_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     HEAD_FIELD_NUMBER: _ClassVar[int]
@@ -701,6 +705,7 @@ class Conversation(_message.Message):
     CALL_FIELD_NUMBER: _ClassVar[int]
     LAST_CALL_SEQ_FIELD_NUMBER: _ClassVar[int]
     ENCRYPTED_FIELD_NUMBER: _ClassVar[int]
+    VIEWERS_FIELD_NUMBER: _ClassVar[int]
     conversation: str
     kind: ConversationKind
     head: int
@@ -728,7 +733,8 @@ class Conversation(_message.Message):
     call: int
     last_call_seq: int
     encrypted: bool
-    def __init__(self, conversation: _Optional[str] = ..., kind: _Optional[_Union[ConversationKind, str]] = ..., head: _Optional[int] = ..., version: _Optional[int] = ..., epoch: _Optional[int] = ..., participants: _Optional[int] = ..., role: _Optional[_Union[Role, str]] = ..., since_seq: _Optional[int] = ..., read: _Optional[int] = ..., unread: _Optional[int] = ..., newest_ms: _Optional[int] = ..., max_body_bytes: _Optional[int] = ..., details: _Optional[_Union[Details, _Mapping]] = ..., pinned: _Optional[_Iterable[int]] = ..., view: _Optional[_Union[ConversationView, _Mapping]] = ..., permissions: _Optional[_Union[Permissions, _Mapping]] = ..., muted: bool = ..., muted_until_ms: _Optional[int] = ..., mentions: _Optional[_Iterable[int]] = ..., request_pending: bool = ..., space: bool = ..., last_message_seq: _Optional[int] = ..., ownerless: bool = ..., conceal_subscribers: bool = ..., call: _Optional[int] = ..., last_call_seq: _Optional[int] = ..., encrypted: bool = ...) -> None: ...
+    viewers: int
+    def __init__(self, conversation: _Optional[str] = ..., kind: _Optional[_Union[ConversationKind, str]] = ..., head: _Optional[int] = ..., version: _Optional[int] = ..., epoch: _Optional[int] = ..., participants: _Optional[int] = ..., role: _Optional[_Union[Role, str]] = ..., since_seq: _Optional[int] = ..., read: _Optional[int] = ..., unread: _Optional[int] = ..., newest_ms: _Optional[int] = ..., max_body_bytes: _Optional[int] = ..., details: _Optional[_Union[Details, _Mapping]] = ..., pinned: _Optional[_Iterable[int]] = ..., view: _Optional[_Union[ConversationView, _Mapping]] = ..., permissions: _Optional[_Union[Permissions, _Mapping]] = ..., muted: bool = ..., muted_until_ms: _Optional[int] = ..., mentions: _Optional[_Iterable[int]] = ..., request_pending: bool = ..., space: bool = ..., last_message_seq: _Optional[int] = ..., ownerless: bool = ..., conceal_subscribers: bool = ..., call: _Optional[int] = ..., last_call_seq: _Optional[int] = ..., encrypted: bool = ..., viewers: _Optional[int] = ...) -> None: ...
 
 class ConversationView(_message.Message):
     __slots__ = ("archived", "favourite", "muted", "muted_until_ms", "request", "declined", "unread", "draft", "saved", "hidden_seq", "cleared_seq", "deleted", "push_level")

@@ -46,6 +46,7 @@ pub(super) fn check(create: &Create, actor: &Actor, rules: &Rules) -> Result<(),
     }
     setup.details.as_ref().map_or(Ok(()), change_details::check_details)?;
     setup.permissions.as_ref().map_or(Ok(()), check_permissions)?;
+    setup.permissions.map_or(Ok(()), |set| crate::conversation::live::check_kind(&set, create.kind(), set.public()))?;
     if setup.conceal_subscribers && create.kind() != ConversationKind::Channel {
         return Err(Reason::BadKind.with("`concealSubscribers` needs the `kind` CONVERSATION_KIND_CHANNEL"));
     }

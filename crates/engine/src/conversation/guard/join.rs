@@ -20,7 +20,9 @@ use crate::{
     command,
     conversation::{
         change_participant::{Subject, judge_add, write},
-        default_role, prefetch_client_key,
+        default_role,
+        live::Budget,
+        prefetch_client_key,
     },
     dedup::client_id as keys,
     effect::Outcome,
@@ -180,7 +182,9 @@ fn enter<R: Rows>(
 ) -> Result<Outcome, Stop> {
     judge_add(txn, &change.head, subject)?;
     let takes_over = owners::takes_over(txn, &change, join)?;
+    let budget = Budget::charge(txn, &change.entity, &change.rights, 0)?;
     let insert = change.admit(txn)?;
+    budget.into_iter().for_each(|budget| budget.write(txn, &change.entity));
     if let Some(links) = links {
         txn.rows.put(change.entity.links(), links.into());
     }

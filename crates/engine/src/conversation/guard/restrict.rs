@@ -83,16 +83,14 @@ fn mute<R: Rows>(
     subject: &Subject,
     until_ms: u64,
 ) -> Result<Outcome, Stop> {
-    if subject.role.is_none() && !restrict.lift {
+    if subject.role.is_none() && !restrict.lift && !change.rights.is_live() {
         return Err(Reason::NotAParticipant.into());
     }
     if let Some(role) = subject.role.filter(|_| txn.ctx.level >= LEVEL_5 && until_ms == rights::NEVER) {
         judge_remove(&change.head, role)?;
     }
     let key = change.entity.participant(command::text(&restrict.user));
-    let Some(before_ms) = state::read::<ParticipantRow>(txn.rows, &key)?.map(|row| row.muted_until_ms) else {
-        return change.unchanged(txn);
-    };
+    let before_ms = state::read::<ParticipantRow>(txn.rows, &key)?.map_or(0, |row| row.muted_until_ms);
     if is_same(before_ms, until_ms, txn.ctx.shown()) {
         return change.unchanged(txn);
     }
@@ -101,6 +99,10 @@ fn mute<R: Rows>(
         false => Expulsion::read(txn, &change.entity, &change.head, change.actor)?,
     };
     let insert = change.admit(txn)?;
+    if txn.rows.get(&key)?.is_none() {
+        // A viewer of a live room. The row keeps the mute when the user joins.
+        txn.rows.put(key.clone(), ParticipantRow::default().into());
+    }
     state::change::<ParticipantRow>(txn.rows, &key)?.muted_until_ms = until_ms;
     let about = (Relation::Restricted, &restrict.user);
     let seq = change.tell(txn, restrict.client_key.as_ref(), about, &told(restrict, until_ms))?;

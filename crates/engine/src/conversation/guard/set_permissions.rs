@@ -11,7 +11,7 @@ use super::Change;
 use crate::{
     apply::Txn,
     command,
-    conversation::{encryption, prefetch_actor, public, rtc::Expulsion},
+    conversation::{encryption, live, prefetch_actor, public, rtc::Expulsion},
     dedup::request,
     effect::Outcome,
     key::{Entity, RowKey},
@@ -35,7 +35,11 @@ impl Operation for SetPermissions {
     const SINCE: ApplyLevel = rights::SINCE;
 
     fn since(&self) -> ApplyLevel {
-        if self.permissions.is_some_and(|set| set.public.is_some()) { LEVEL_5 } else { Self::SINCE }
+        match self.permissions {
+            Some(set) if live::is_used(&set) => live::SINCE,
+            Some(set) if set.public.is_some() => LEVEL_5,
+            _ => Self::SINCE,
+        }
     }
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
@@ -69,14 +73,16 @@ impl Operation for SetPermissions {
             rights::ALL.map(|permission| (change.rights.needed(permission), after.needed(permission)));
         let changed = before_and_after.into_iter().filter(|(before, after)| before != after);
         let highest = changed.map(|(before, after)| before.max(after)).max().unwrap_or(Role::Reader);
-        let highest = if then.public == now.public { highest } else { Role::Owner };
+        let of_owners = |set: Permissions| (set.public, set.live, set.live_events_per_s);
+        let highest = if of_owners(then) == of_owners(now) { highest } else { Role::Owner };
         change.rights.may_rule(highest, txn.ctx.shown())?;
         if self.expect_version.is_some_and(|version| version != change.head.version) {
             return Err(Reason::WrongVersion.into());
         }
-        if then.public() && encryption::is_encrypted(&change.head) {
+        if (then.public() || asked.live()) && encryption::is_encrypted(&change.head) {
             return Err(Reason::EncryptionForbidden.into());
         }
+        live::check_kind(&asked, change.head.kind(), then.public())?;
         if then == now {
             return change.unchanged(txn);
         }
@@ -102,12 +108,12 @@ pub(in crate::conversation) fn check_permissions(set: &Permissions) -> Result<()
     if let Some(role) = roles(set).into_iter().flatten().find(|&role| Role::try_from(role).is_err()) {
         return Err(Reason::Malformed.with(format!("`permissions` has the unknown role {role}")));
     }
+    live::check(set)?;
     Reason::Malformed.at_most("slowModeS", set.slow_mode_s() as usize, SLOWEST_S as usize, "seconds")
 }
 
 fn roles(permissions: &Permissions) -> [Option<i32>; 6] {
-    let Permissions { send, react, pin, invite, change_details, delete_messages, slow_mode_s: _, public: _ } =
-        *permissions;
+    let Permissions { send, react, pin, invite, change_details, delete_messages, .. } = *permissions;
     [send, react, pin, invite, change_details, delete_messages]
 }
 
@@ -126,6 +132,10 @@ pub(in crate::conversation) fn merge(now: &mut Permissions, change: &Permissions
         }
     }
     now.public = change.public.or(now.public).filter(|&is_public| is_public);
+    now.live = change.live.or(now.live).filter(|&is_live| is_live && now.public());
+    if change.live_events_per_s > 0 {
+        now.live_events_per_s = change.live_events_per_s;
+    }
     if change.slow_mode_s.is_some() {
         now.slow_mode_s = change.slow_mode_s.filter(|&seconds| seconds > 0);
     }

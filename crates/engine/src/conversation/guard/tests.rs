@@ -485,3 +485,6 @@ fn a_repeat_reports_the_version_of_the_first_attempt_from_level_5_on() {
         assert_eq!(version(&mut club), first + later, "level {level}");
     }
 }
+
+#[path = "live_tests.rs"]
+mod live;

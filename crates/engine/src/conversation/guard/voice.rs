@@ -1,19 +1,23 @@
-//! Checks the send permission, mutes and slow mode for each message. This is on the send path: a conversation without
+//! Checks the send permission, mutes, slow mode and a live room's budget for each message. This is on the send path: a conversation without
 //! such settings must not need an extra row read.
 
 use stentor_proto::{
+    Message,
     ids::{Seq, StampMs},
     internal::{Actor, ConversationRow, ParticipantRow, RequestSide, RunItem},
     reason::Reason,
     v1::Role,
 };
 
-use super::rights_of;
 use crate::{
     access,
     apply::{ApplyError, Txn},
     command,
-    conversation::{extras, message_request::Acceptance},
+    conversation::{
+        extras,
+        live::{self, Budget},
+        message_request::Acceptance,
+    },
     key::Entity,
     rights::{Denied, Rights},
     rows::Rows,
@@ -29,6 +33,7 @@ pub(in crate::conversation) struct Voice {
     has_sent: bool,
     /// A reply accepts a message request.
     acceptance: Option<Acceptance>,
+    budget: Option<Budget>,
 }
 
 impl Voice {
@@ -39,7 +44,7 @@ impl Voice {
         head: Option<&ConversationRow>,
     ) -> Result<Self, ApplyError> {
         if actor.admin {
-            return Ok(Self { role: Some(Role::Owner), rights: None, has_sent: false, acceptance: None });
+            return Ok(Self { role: Some(Role::Owner), rights: None, has_sent: false, acceptance: None, budget: None });
         }
         let row = state::read::<ParticipantRow>(txn.rows, &entity.participant(command::text(&actor.user)))?;
         let (role, was_muted) = (row.and_then(access::role), row.is_some_and(|row| row.muted_until_ms > 0));
@@ -47,8 +52,9 @@ impl Voice {
         let acceptance =
             (side == RequestSide::Recipient).then(|| Acceptance::read(txn, entity, &actor.user)).transpose()?;
         let ruled = head.filter(|head| head.ruled || head.blocked || was_muted || side == RequestSide::Sender);
-        let rights = ruled.map(|head| rights_of(txn, entity, actor, head)).transpose()?;
-        Ok(Self { role, rights, has_sent: false, acceptance })
+        let rights = ruled.map(|head| live::rights_of(txn, entity, actor, head)).transpose()?;
+        let budget = rights.map_or(Ok(None), |rights| Budget::read(txn, entity, &rights))?;
+        Ok(Self { role, rights, has_sent: false, acceptance, budget })
     }
 
     pub(in crate::conversation) fn may_send(&self, now: StampMs) -> Result<(), Denied> {
@@ -72,8 +78,14 @@ impl Voice {
         Ok(head.map_or(Ok(()), |head| extras::authorize(item, actor, self.role, head))?)
     }
 
-    pub(in crate::conversation) fn has_sent(&mut self, now: StampMs) {
+    /// Counts a message that has passed all other checks.
+    ///
+    /// # Errors
+    /// `ROOM_BUSY`.
+    pub(in crate::conversation) fn charge(&mut self, item: &RunItem, now: StampMs) -> Result<(), Denied> {
+        self.budget.as_mut().map_or(Ok(()), |budget| budget.take(item.encoded_len()))?;
         self.has_sent |= self.rights.as_mut().is_some_and(|rights| rights.has_sent(now));
+        Ok(())
     }
 
     pub(in crate::conversation) fn write<R: Rows>(
@@ -86,7 +98,10 @@ impl Voice {
             let last = state::change::<ConversationRow>(txn.rows, &entity.head())?.next_seq.saturating_sub(1);
             acceptance.write(txn, entity, Seq(last));
         }
-        if self.has_sent {
+        self.budget.into_iter().for_each(|budget| budget.write(txn, entity));
+        if self.rights.is_some_and(|rights| rights.is_viewer()) {
+            live::note_viewer(txn, entity, user, self.has_sent.then(|| txn.ctx.shown()))?;
+        } else if self.has_sent {
             state::change::<ParticipantRow>(txn.rows, &entity.participant(user))?.sent_ms = txn.ctx.shown().0;
         }
         Ok(())

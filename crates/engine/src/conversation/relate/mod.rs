@@ -13,6 +13,7 @@ pub(super) mod reply;
 
 use bytes::Bytes;
 use stentor_proto::{
+    Message,
     ids::{AppId, ApplyLevel, ConversationId, Seq, StampMs, Version},
     internal::{Actor, Command, ConversationRow, GapsRow, ParticipantRow, PollRules, Relate, RelatedRow, command::Op},
     reason::Reason,
@@ -21,8 +22,14 @@ use stentor_proto::{
 
 use self::beside::{Also, Beside};
 use super::{
-    accepted, client_id, encryption, erase, extras, files::removal::Removal, guard::rights_of, load,
-    mentions::Mentioned, next_header, prefetch_actor, reminder, send::crc_of,
+    accepted, client_id, encryption, erase, extras,
+    files::removal::Removal,
+    guard::rights_of,
+    live::{self, Budget},
+    load,
+    mentions::Mentioned,
+    next_header, prefetch_actor, reminder,
+    send::crc_of,
 };
 use crate::{
     access::{self, View},
@@ -146,8 +153,7 @@ impl Operation for Relate {
             Known::Absent | Known::NoKey => {}
         }
         screened::refusal(self.screened.as_deref()).map_or(Ok(()), Err)?;
-        let view = view(txn, &entity, actor, &head)?;
-        let rights = rights_of(txn, &entity, actor, &head)?;
+        let (view, rights) = standing(txn, &entity, (actor, self.relation()), &head)?;
         let unpins_hidden = moderate::may_unpin_hidden(txn, &entity, self, &rights)?;
         let by = By { user: actor.user.clone(), admin: actor.admin, rights, now: txn.ctx.shown(), unpins_hidden };
         allowed(kind, self, &by, &view)?;
@@ -169,11 +175,17 @@ impl Operation for Relate {
         let beside = also.map(|also| Beside::read(txn, &entity, also, self.seq)).transpose()?;
         let deleted = (self.relation() == Relation::Deleted).then_some(self.seq);
         let files = Removal::of_erased(txn, &entity, &head, deleted.as_slice())?;
+        let is_free = beside.is_none() || matches!(self.relation(), Relation::Deleted | Relation::ReactionRemoved);
+        let budget = if is_free { None } else { Budget::charge(txn, &entity, &rights, self.encoded_len())? };
         if let Some(insert) = keys::admit(txn, &entity, actor, client_key, hash)?? {
             insert.write(txn, seq);
         }
         let Some(beside) = beside else { return Ok(Outcome::Done) };
         files.write(txn, &entity);
+        budget.into_iter().for_each(|budget| budget.write(txn, &entity));
+        if rights.is_viewer() {
+            live::note_viewer(txn, &entity, command::text(&actor.user), None)?;
+        }
         if let Some((card, rules)) = related.card.as_deref_mut().zip(self.card.as_deref()) {
             reminder::plan(card, rules, by.now.0);
         }
@@ -188,6 +200,22 @@ impl Operation for Relate {
     fn body_crc(&self) -> u32 {
         crc_of(&self.body)
     }
+}
+
+/// What the actor sees and may do. The viewers of a live room react, vote, and change their own messages.
+fn standing<R: Rows>(
+    txn: &mut Txn<'_, R>,
+    entity: &Entity,
+    (actor, relation): (&Actor, Relation),
+    head: &ConversationRow,
+) -> Result<(View, Rights), ApplyError> {
+    use Relation::{Deleted, Edit, ReactionAdded, ReactionRemoved, Voted};
+    Ok(match relation {
+        ReactionAdded | ReactionRemoved | Voted | Edit | Deleted => {
+            (live::view(txn, entity, actor, head)?, live::rights_of(txn, entity, actor, head)?)
+        }
+        _ => (view(txn, entity, actor, head)?, rights_of(txn, entity, actor, head)?),
+    })
 }
 
 /// What an actor sees.
@@ -212,6 +240,7 @@ fn allowed(kind: &dyn Kind, relate: &Relate, by: &By, view: &View) -> Result<(),
         Some(permission) => by.rights.may(permission, by.now)?,
         None => {
             view.may_read()?;
+            by.rights.check_viewer(by.now)?;
             // What somebody has said he can always take back.
             if view.is_blocked() && !by.admin && relate.relation() != Relation::Deleted {
                 return Err(Reason::PermissionDenied.into());

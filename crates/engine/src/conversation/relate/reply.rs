@@ -43,7 +43,7 @@ impl Answered {
         let (mut answered, mut hidden) = (BTreeMap::new(), BTreeSet::new());
         let mut seqs = items.iter().map(|item| item.reply_to).filter(|&seq| seq > 0).peekable();
         let view = match head.filter(|_| seqs.peek().is_some()) {
-            Some(head) => Some(super::view(txn, entity, actor, head)?),
+            Some(head) => Some(crate::conversation::live::view(txn, entity, actor, head)?),
             None => None,
         };
         for seq in seqs {

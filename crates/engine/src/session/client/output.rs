@@ -66,6 +66,31 @@ pub enum Output<S, R> {
         /// To be given to `DeviceSession::consumed` when the application has taken it.
         credit_bytes: u64,
     },
+    /// The next of a viewer's stream.
+    Viewed {
+        /// Which live room.
+        conversation: ConversationId,
+        /// What comes next in it.
+        step: Step,
+        /// As in [`Self::Step`].
+        credit_bytes: u64,
+    },
+    /// A viewer's stream has left events out.
+    Skipped {
+        /// Which live room.
+        conversation: ConversationId,
+        /// The stream continues after this seq.
+        upto: Seq,
+    },
+    /// The audience of an open live room.
+    Viewers {
+        /// Which live room.
+        conversation: ConversationId,
+        /// About how many connections follow it.
+        count: u32,
+        /// The applause since the last time, by reaction.
+        applause: Vec<u32>,
+    },
     /// Where a conversation's stream stands.
     State {
         /// Which conversation.

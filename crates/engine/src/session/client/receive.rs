@@ -35,6 +35,8 @@ impl<S, R> DeviceSession<S, R> {
             (Phase::Open, ServerFrame::ConversationState(state)) => self.state(now, state),
             (Phase::Open, ServerFrame::UpToDate(_)) => self.outputs.push_back(Output::UpToDate),
             (Phase::Open, ServerFrame::StreamsDelayed(delayed)) => self.outputs.push_back(Output::Delayed(delayed)),
+            (Phase::Open, ServerFrame::Viewers(viewers)) => self.viewers(viewers),
+            (Phase::Open, ServerFrame::Skipped(skipped)) => self.skipped(&skipped),
             (Phase::Open, ServerFrame::Sent(sent)) => self.sent(now, &sent),
             (Phase::Open, ServerFrame::SendRefused(refused)) => self.send_refused(now, refused),
             (Phase::Open, ServerFrame::Response(response)) => self.response(now, response),
@@ -81,6 +83,7 @@ impl<S, R> DeviceSession<S, R> {
         }
         self.phase = Phase::Open;
         self.app.clone_from(&welcome.app);
+        self.user.clone_from(&welcome.user);
         self.times.server_offset = welcome.server_ms.wrapping_sub(now);
         self.limits = Limits {
             body_bytes: welcome.max_body_bytes as usize,
@@ -118,6 +121,7 @@ impl<S, R> DeviceSession<S, R> {
         self.credit.owed = 0;
         self.control.push_back(resume.into());
         self.control.extend(from_head.into_iter().map(Into::into));
+        self.resume_rooms();
         self.resume_presence();
         let waiting: BTreeSet<_> =
             self.conversations.values().filter(|c| c.outbox.is_some()).map(|c| c.id.clone()).collect();
@@ -154,7 +158,11 @@ impl<S, R> DeviceSession<S, R> {
             match stream.take(item, key_crc) {
                 Ok(Some(step)) => {
                     self.credit.held += credit_bytes;
-                    self.outputs.push_back(Output::Step { conversation, step, credit_bytes });
+                    let is_viewed = self.rooms.get_mut(id).is_some_and(|room| room.views(&step, &self.user));
+                    self.outputs.push_back(match is_viewed {
+                        true => Output::Viewed { conversation, step, credit_bytes },
+                        false => Output::Step { conversation, step, credit_bytes },
+                    });
                 }
                 Ok(None) => self.credit.owed += credit_bytes,
                 Err(source) => return Err(Violation::Stream { conversation, source }),
@@ -175,7 +183,9 @@ impl<S, R> DeviceSession<S, R> {
             return;
         }
         let Some(conversation) = self.conversation(&id) else { return };
-        if conversation.stream.is_none() && follows_all {
+        // An outsider's state without a stream is the late response to a subscription that has ended.
+        let is_late = conversation.stream.is_none() && state.outsider;
+        if conversation.stream.is_none() && follows_all && !is_late {
             let after = delivered.max(conversation.passed);
             conversation.stream = Some(Stream::new(super::Start::After(after), false));
             conversation.streamed = true;
@@ -190,7 +200,12 @@ impl<S, R> DeviceSession<S, R> {
             self.times.moves_due.get_or_insert(now + self.config.cursor_interval_ms);
         }
         self.adopt(now, &id, SendNo(state.last_send_no), true);
-        self.outputs.push_back(Output::State { conversation: id, head: Seq(state.head), delivered, read });
+        if !state.outsider {
+            self.stop_viewing(&id);
+        }
+        if !self.is_viewer(id.as_str()) && !is_late {
+            self.outputs.push_back(Output::State { conversation: id, head: Seq(state.head), delivered, read });
+        }
     }
 
     /// The retry time of a refusal, on the caller's clock.
@@ -216,6 +231,7 @@ impl<S, R> DeviceSession<S, R> {
         }
         conversation.passed = stream.cursor().unwrap_or_default();
         conversation.stream = None;
+        self.stop_viewing(id);
         self.outputs.push_back(Output::Ended { conversation: id.clone(), refusal });
     }
 

@@ -76,6 +76,14 @@ impl Stream {
         self.next.get_or_insert(head.0.saturating_add(1));
     }
 
+    /// Continues after `upto`. False for a frame of an earlier subscription.
+    pub(super) fn skip(&mut self, upto: Seq) -> bool {
+        if !self.stale {
+            self.next = self.next.max(Some(upto.0.saturating_add(1)));
+        }
+        !self.stale
+    }
+
     pub(super) fn disconnected(&mut self) {
         self.stale = false;
         self.retry_at = None;

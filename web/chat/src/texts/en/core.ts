@@ -73,6 +73,8 @@ export const core = {
   refusals: {
     ...bots.refusals,
     ...encryption.refusals,
+    ROOM_BUSY: "The room is too busy for your comment. Try again",
+    NOT_A_PUBLIC_CHANNEL: "Only a public channel can be live",
     SLOW_MODE: "Slow mode is on. Wait before you send again",
     TOO_MANY_REPORTS: "No more reports can be accepted right now. Try again later",
     WORD_BLOCKED: "This contains a word that is not allowed here",

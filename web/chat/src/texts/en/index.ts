@@ -9,6 +9,7 @@ import { controls } from "./controls.js";
 import { core } from "./core.js";
 import { encryption } from "./encryption.js";
 import { list } from "./list.js";
+import { live } from "./live.js";
 import { media } from "./media.js";
 import { miniApps } from "./miniApps.js";
 import { notify } from "./notify.js";
@@ -28,6 +29,7 @@ export const en = {
   core,
   encryption,
   list,
+  live,
   media,
   miniApps,
   notify,

@@ -110,6 +110,8 @@ export const core: Catalogue["core"] = {
     DISK_FULL: "服务器存储空间不足",
     BANNED: "该用户已被此会话封禁",
     MUTED: "你在此会话中已被禁言",
+    ROOM_BUSY: "直播间评论太多，请再试一次",
+    NOT_A_PUBLIC_CHANNEL: "只有公开频道才能设为直播间",
     SLOW_MODE: "慢速模式已开启，请稍后再发送",
     UNKNOWN_LINK: "该链接不存在或已被撤销",
     LINK_ENDED: "该链接已过期或使用次数已满",

@@ -10,6 +10,7 @@ import { controls } from "./controls.js";
 import { core } from "./core.js";
 import { encryption } from "./encryption.js";
 import { list } from "./list.js";
+import { live } from "./live.js";
 import { media } from "./media.js";
 import { miniApps } from "./miniApps.js";
 import { notify } from "./notify.js";
@@ -29,6 +30,7 @@ export const zh: Catalogue = {
   core,
   encryption,
   list,
+  live,
   media,
   miniApps,
   notify,

@@ -6,6 +6,7 @@ import type { Chat } from "../../model/chat.js";
 import { followClick, publicTarget, showMessage, target } from "../../model/links.js";
 import { t } from "../../texts/index.js";
 import { MiniAppLayer } from "../bots/MiniApp.js";
+import { LiveDialog, watched } from "../Live.js";
 import { Dialog, Form } from "../parts.js";
 import { chosenSpace } from "../spaces/Spaces.js";
 import { notice } from "./common.js";
@@ -18,6 +19,7 @@ export function Overlays({ chat }: { chat: Chat }): VNode {
     return () => {
       removeEventListener("click", listener);
       [target.value, publicTarget.value, chosenSpace.value, notice.value] = [undefined, undefined, "", ""];
+      watched.value = "";
     };
   }, [chat]);
   const wanted = publicTarget.value;
@@ -37,6 +39,7 @@ export function Overlays({ chat }: { chat: Chat }): VNode {
       </div>
       <LostMessages chat={chat} />
       <MiniAppLayer />
+      {watched.value && <LiveDialog key={watched.value} chat={chat} conversation={watched.value} />}
       {wanted && (
         <Dialog title={t.controls.link.publicTitle} onClose={close}>
           <Form action={t.spaces.join} onSubmit={join}>

@@ -12,7 +12,13 @@ import { tell } from "./common.js";
 /** In UTF-16 units, of which none takes more than 3 of the server's 1,024 bytes. */
 const COMMENT_LENGTH = 340;
 
-export function Report({ room, event, onClose }: { room: Room; event: Event; onClose: () => void }): VNode {
+interface Props {
+  room: Pick<Room, "chat" | "client" | "id" | "isEncrypted">;
+  event: Event;
+  onClose: () => void;
+}
+
+export function Report({ room, event, onClose }: Props): VNode {
   const [{ people, social }, words] = [room.chat, t.reports];
   const send = async (field: Fields): Promise<void> => {
     const category = ReportCategory[field("category") as keyof typeof words.categories];

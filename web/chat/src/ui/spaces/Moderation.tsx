@@ -1,7 +1,7 @@
 // Permissions, the role and restrictions of one participant, and the list of bans.
 
 import { useSignal } from "@preact/signals";
-import { type Ban, type Participant, Restriction, Role } from "@stentor/client";
+import { type Ban, ConversationKind, type Participant, Restriction, Role } from "@stentor/client";
 import type { VNode } from "preact";
 import { useMemo } from "preact/hooks";
 import type { Room } from "../../model/room.js";
@@ -21,6 +21,7 @@ export function PermissionSettings({ room }: { room: Room }): VNode | null {
   const now = room.shown.value?.permissions;
   if (!now || room.role < Role.ADMIN) return null;
   const [words, isOwner] = [t.spaces.permissions, room.role === Role.OWNER];
+  const mayGoLive = isOwner && room.shown.value?.kind === ConversationKind.CHANNEL;
   // Only what was changed here: an admin may not name the rest, and somebody else may have changed it.
   const save = async (field: Fields): Promise<void> => {
     const changed = ACTIONS.filter((action) => field(action) && Number(field(action)) !== now[action]);
@@ -29,6 +30,7 @@ export function PermissionSettings({ room }: { room: Room }): VNode | null {
       ...Object.fromEntries(changed.map((action) => [action, Number(field(action))])),
       ...(slowModeS !== (now.slowModeS ?? 0) && { slowModeS }),
       ...(isOwner && isPublic !== !!now.public && { public: isPublic }),
+      ...(mayGoLive && !!field("live") !== !!now.live && { live: !now.live }),
     };
     if (Object.keys(permissions).length) await room.client.setPermissions({ conversation: room.id, permissions });
     tell(t.spaces.saved);
@@ -61,6 +63,7 @@ export function PermissionSettings({ room }: { room: Room }): VNode | null {
         {isOwner && !room.isEncrypted && (
           <Check key={now.public} label={words.public} name="public" defaultChecked={now.public} />
         )}
+        {mayGoLive && <Check key={`live ${now.live}`} label={t.live.setting} name="live" defaultChecked={now.live} />}
       </Form>
     </details>
   );

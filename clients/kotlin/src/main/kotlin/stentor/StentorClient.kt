@@ -73,6 +73,12 @@ class StentorClient private constructor(private val native: NativeClient, privat
     fun timeline(conversation: String, thread: Long? = null): Timeline =
         Timeline(typed { native.timeline(conversation, thread) })
 
+    /** Opens a live room for a screen, without joining it. [send] comments there. Close it with the screen. */
+    suspend fun liveRoom(conversation: String): Timeline = Timeline(await { native.liveRoom(conversation) })
+
+    /** Adds one to the applause of an open live room. [reaction] is below 16; the app chooses a picture for each. */
+    suspend fun applaud(conversation: String, reaction: Int): Unit = await { native.applaud(conversation, reaction) }
+
     /** Returns the id of the direct conversation with a user, which it creates if there is none. */
     suspend fun direct(user: String, encrypted: Boolean = false): String =
         await { native.create(ConversationKind.DIRECT, listOf(user), null, encrypted) }

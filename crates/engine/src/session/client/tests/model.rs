@@ -256,7 +256,8 @@ impl World {
             },
             ClientFrame::SendRun(run) => self.run(run),
             ClientFrame::MoveCursors(_) | ClientFrame::Unsubscribe(_) => {}
-            ClientFrame::Signal(_) | ClientFrame::Activity(_) => {}
+            ClientFrame::Signal(_) | ClientFrame::Activity(_) | ClientFrame::WatchRoom(_) | ClientFrame::Applaud(_) => {
+            }
         }
     }
 

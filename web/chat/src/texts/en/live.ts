@@ -1,0 +1,18 @@
+// English texts: live rooms.
+
+export const live = {
+  watch: "Watch",
+  setting: "Live room: viewers comment without joining",
+  viewers: (count: number): string => `${count.toLocaleString()} watching`,
+  comments: "Comments",
+  comment: "Comment",
+  send: "Send",
+  none: "Nobody has commented yet.",
+  latest: "Newest comments",
+  applause: ["Applaud", "Love", "Laugh", "Wow"],
+  actions: (name: string): string => `Actions for the comment of ${name}`,
+  delete: "Delete",
+  report: "Report",
+  mute: "Mute for an hour",
+  ban: "Ban",
+};
