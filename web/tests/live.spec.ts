@@ -32,6 +32,10 @@ test("a viewer comments and applauds without joining, and a moderator removes an
   await expect(comments(vic)).toHaveCount(0);
   await comment(vic, "again");
   await liv.getByRole("button", { name: "Actions for the comment of vic" }).click();
+  await liv.getByRole("button", { name: "Mute for an hour" }).click();
+  const muted = async () => (await owner.listMutes({ conversation })).mutes.map(({ user }) => user);
+  await expect.poll(muted).toEqual(["vic"]);
+  await liv.getByRole("button", { name: "Actions for the comment of vic" }).click();
   await liv.getByRole("button", { name: "Ban", exact: true }).click();
   await expect(vic.getByRole("alert")).toContainText(/banned/i);
   await expect(comments(vic)).toHaveCount(0);

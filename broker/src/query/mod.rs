@@ -92,6 +92,7 @@ public_queries! {
     conversations::ListBans,
     conversations::ListInvited,
     conversations::ListLinks,
+    conversations::ListMutes,
     conversations::ListParticipants,
     conversations::ListPublic,
     stentor_proto::bot_queries::Inbox,

@@ -2,7 +2,7 @@
 
 use stentor_engine::{
     access,
-    conversation::{encryption::waiting, receive},
+    conversation::{encryption::waiting, live, receive},
     key::{Entity, Kind},
     limits,
     push::SMALL_PARTICIPANTS,
@@ -60,6 +60,7 @@ impl Query for PushAudienceRequest {
         let mut rules = cx.hosted.reader.rows(vec![entity.head(), entity.access()]).await?.into_iter();
         let head = conversation_of(rules.next().flatten())?.unwrap_or_default();
         let rules = rules.next().flatten();
+        let is_live = live::is_live(rules.as_ref());
         let (rules, now) = (if let Some(Row::Access(rules)) = &rules { Some(rules) } else { None }, cx.now);
         let may_answer = |row: &ParticipantRow| Rights::new(&head, Some(row), rules, false).may_signal(now).is_ok();
         if !self.only.is_empty() {
@@ -73,6 +74,7 @@ impl Query for PushAudienceRequest {
         } else if self.is_round || page.participants <= SMALL_PARTICIPANTS {
             scan(cx, &entity, self, &may_answer, &mut page).await?;
         }
+        page.readers.iter_mut().for_each(|reader| reader.in_live_room = is_live);
         Ok(page)
     }
 }
@@ -118,6 +120,7 @@ fn reader(query: &PushAudienceRequest, user: String, row: Row, may_answer: &MayA
         deleted: deleted.filter(|seq| *seq > query.after_seq && *seq <= query.upto_seq).take(SENDERS).collect(),
         request: row.request() == RequestSide::Recipient,
         cannot_answer: !may_answer(&row),
+        in_live_room: false,
     })
 }
 

@@ -321,6 +321,32 @@ async fn drill(seed: u64) -> Result<Coverage, String> {
     }
 }
 
+/// Restarts a standby broker while its leader, which has woken for the last restart, is about to park again.
+async fn restart_standby(seed: u64) -> Result<(), String> {
+    let plan = Plan { brokers: 2, joining: 1, joins_late: true, regions: &["a", "b"], shards: 2, ..Plan::default() };
+    let cluster = Cluster::start(seed, &plan, Transcript::new(false)).await?;
+    let random = stream_of(seed, "restarts", 0);
+    let drill = Drill { cluster, random, standby: 1..2, acknowledged: Arc::default(), coverage: Coverage::default() };
+    repeat("the standby is refused", async || drill.set_standby("b").await).await?;
+    drill.cluster.set_absent(1, false);
+    drill.cluster.start_broker(1).await;
+    drill.await_roles(0..1).await?;
+    for pause_ms in (0..1_500).step_by(25) {
+        sleep(Duration::from_millis(pause_ms)).await;
+        drill.cluster.crash_broker(1, Death::Process);
+        drill.cluster.start_broker(1).await;
+        drill.cluster.ready(WITHIN).await.map_err(|error| format!("after {pause_ms} ms: {error}"))?;
+    }
+    Ok(())
+}
+
+#[test]
+fn a_standby_broker_becomes_ready_after_a_quick_restart() {
+    for seed in 0..3 {
+        simulate(seed, Box::pin(restart_standby(seed))).unwrap();
+    }
+}
+
 /// Seeds whose rescue loses a split, commits one that the meta shard has not applied, or is overtaken by one.
 const LOSSES_DURING_SPLITS: [u64; 5] = [20, 63, 123, 178, 715];
 

@@ -153,6 +153,8 @@ async fn viewers_comment_without_joining_and_are_moderated() {
     stage.restrict("eve", "RESTRICTION_MUTE").await;
     assert_eq!(stage.say(&eve.client, "muted").await.unwrap_err(), "MUTED");
     assert_eq!(stage.call("eve", "Conversations/Show", json!({})).await.unwrap()["muted"], true);
+    let mutes = stage.call("ann", "Conversations/ListMutes", json!({})).await.unwrap();
+    assert_eq!(mutes, json!({ "mutes": [{ "user": "eve" }] }));
 
     // All three share one combined frame, unless the machine is slow.
     stage.say(&ann, "before").await.unwrap();
@@ -172,6 +174,22 @@ async fn viewers_comment_without_joining_and_are_moderated() {
     let burst = join_all((0..50).map(|_| stage.say(&bob.client, "burst"))).await;
     assert!(burst.contains(&Err("ROOM_BUSY".into())) && burst.iter().flatten().count() < 25, "{burst:?}");
     assert!(join_all((0..50).map(|_| stage.say(&ann, "news"))).await.iter().all(Result::is_ok));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_comment_notifies_no_host_and_can_be_deleted_after_the_stream() {
+    let stage = Stage::open(1, 20).await;
+    let seq = stage.call("bob", "Messages/Send", json!({ "text": "hello" })).await.unwrap()["seq"].clone();
+    let ann = Way::Http(stage.cluster.channel("gateway-1"), stage.cluster.token("ann", "desk"));
+    let token = json!({ "token": { "provider": "PUSH_PROVIDER_CUSTOM", "token": "desk" } });
+    ann.call("Push/Register", &token).await.unwrap();
+    let verdict = async || stage.call("ann", "Push/Explain", json!({ "seq": seq })).await.unwrap().to_string();
+    assert!(verdict().await.contains("NOT_MENTIONED"), "{}", verdict().await);
+    stage.set(json!({ "live": false })).await;
+    assert!(!verdict().await.contains("NOT_MENTIONED"));
+    assert_eq!(stage.call("eve", "Messages/Delete", json!({ "seq": seq })).await.unwrap_err(), "NOT_A_PARTICIPANT");
+    stage.call("bob", "Messages/Delete", json!({ "seq": seq })).await.unwrap();
+    assert!(!stage.call("ann", "Messages/History", json!({})).await.unwrap().to_string().contains("hello"));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -18,8 +18,8 @@ use stentor_proto::{
     method::conversations,
     v1::{
         AnswerApplicantRequest, CreateLinkRequest, ExplainRequest, JoinLink, JoinRequest, ListApplicantsRequest,
-        ListBansRequest, ListLinksRequest, Permissions, Refusal, RestrictRequest, Restriction, RevokeLinkRequest, Role,
-        SetPermissionsRequest, ShowRequest,
+        ListBansRequest, ListLinksRequest, ListMutesRequest, Permissions, Refusal, RestrictRequest, Restriction,
+        RevokeLinkRequest, Role, SetPermissionsRequest, ShowRequest,
     },
 };
 
@@ -51,6 +51,7 @@ pub(crate) async fn run(api: &Api, verb: AccessVerb, output: Output) -> Result<(
         AccessVerb::Mute { of, lasts } => restrict(api, of, (Restriction::Mute, lasts, false), output).await,
         AccessVerb::Unmute(of) => restrict(api, of, (Restriction::Mute, None, true), output).await,
         AccessVerb::Bans(at) => bans(api, checked(at.conversation)?, output).await,
+        AccessVerb::Mutes(at) => mutes(api, checked(at.conversation)?, output).await,
         AccessVerb::Link(verb) => link(api, verb, output).await,
         AccessVerb::Join { link, .. } => join(api, link, output).await,
         AccessVerb::ListPublic { prefix, search, .. } => public::list(api, prefix, search, output).await,
@@ -121,6 +122,18 @@ async fn bans(api: &Api, conversation: String, output: Output) -> Result<(), Fai
             let until_ms = Some(ban.until_ms).filter(|&until_ms| until_ms > 0);
             let value = json!({ "user": ban.user, "by": ban.by, "since_ms": ban.since_ms, "until_ms": until_ms });
             output.result(&value, &format!("{}{}, by {}", ban.user, until(ban.until_ms), ban.by))?;
+        }
+        Ok(page.next)
+    })
+    .await
+}
+
+async fn mutes(api: &Api, conversation: String, output: Output) -> Result<(), Failure> {
+    let request = |after| ListMutesRequest { conversation: conversation.clone(), after, limit: PAGE };
+    api.pages::<conversations::ListMutes>(request, |page| {
+        for mute in page.mutes {
+            let value = json!({ "user": mute.user, "until_ms": Some(mute.until_ms).filter(|&until_ms| until_ms > 0) });
+            output.result(&value, &format!("{}{}", mute.user, until(mute.until_ms)))?;
         }
         Ok(page.next)
     })

@@ -91,6 +91,8 @@ export class Client extends Core {
   readonly restrict = this.#wrap(Conversations.method.restrict);
   /** A page of banned users. */
   readonly listBans = this.#wrap(Conversations.method.listBans);
+  /** A page of muted users, with the viewers of a live room. */
+  readonly listMutes = this.#wrap(Conversations.method.listMutes);
   /** Makes a link by which users join. */
   readonly createLink = this.#wrap(Conversations.method.createLink);
   /** The join links, without their tokens. */

@@ -29,8 +29,6 @@ use crate::{
 
 /// From this many sessions on, the gateway reads missed events for all of them.
 const SHARED_READ_SESSIONS: usize = 4;
-/// With this many sessions, the gateway asks again whether the conversation is a live room.
-const RECHECK_SESSIONS: usize = 64;
 /// The user in whose name the gateway reads. An admin's page is the same for all users.
 const READER: &str = "gateway";
 
@@ -73,7 +71,11 @@ impl Shard {
     pub(super) fn live(&mut self, live: internal::Live, around: &Around<'_>) {
         let Some(slot) = self.fanout.find(&live.app, Topic::Conversation(&live.conversation)) else { return };
         let before = || live.records.first().and_then(|it| header(it).ok()).map_or(0, |it| it.seq.saturating_sub(1));
-        let Some(room) = self.room(slot, || Seq(before())) else { return self.deliver(slot, &live, around) };
+        let Some(room) = self.room(slot, || Seq(before())) else {
+            let dense = self.fanout.told(slot).map(|told| Seq(told.0.saturating_add(live.records.len() as u64)));
+            self.deliver(slot, &live, around);
+            return self.check_setting(slot, self.fanout.told(slot) > dense, around);
+        };
         if !room.pending.push(&live.records) {
             self.unusable(slot, "a record is damaged", around);
         }
@@ -87,10 +89,12 @@ impl Shard {
             user => Topic::User(user),
         };
         let (Some(slot), head) = (self.fanout.find(&hint.app, topic), Seq(hint.head)) else { return };
-        match self.room(slot, || head) {
-            Some(room) => room.pending.raise_head(head),
-            None => return self.fanout.head(slot, head, &around.sessions.read()),
-        }
+        let Some(room) = self.room(slot, || head) else {
+            let has_missed = Some(head) > self.fanout.told(slot);
+            self.fanout.head(slot, head, &around.sessions.read());
+            return self.check_setting(slot, has_missed, around);
+        };
+        room.pending.raise_head(head);
         self.advance(slot, around);
     }
 
@@ -106,10 +110,9 @@ impl Shard {
         self.advance(slot, around);
     }
 
-    /// A few sessions read missed events by themselves, so the gateway may not have seen the one that made the room live.
-    pub(super) fn check_setting(&mut self, slot: Slot, around: &Around<'_>) {
-        let is_due = self.fanout.watchers(slot).len() == RECHECK_SESSIONS && !self.rooms.contains_key(&slot);
-        if is_due && self.fanout.is_registered(slot) && self.fanout.conversation(slot).is_some() {
+    /// A few sessions read the missed events by themselves. A registration tells the gateway whether one made the room live.
+    fn check_setting(&mut self, slot: Slot, has_missed: bool, around: &Around<'_>) {
+        if has_missed && self.fanout.is_registered(slot) && self.fanout.conversation(slot).is_some() {
             self.register_one(slot, around);
         }
     }

@@ -42,10 +42,7 @@ impl Shard {
                 self.register_one(slot, around);
                 slot
             }
-            Begun::Joined(slot) => {
-                self.check_setting(slot, around);
-                slot
-            }
+            Begun::Joined(slot) => slot,
             Begun::Full => return None,
         };
         self.flush(around);

@@ -370,3 +370,18 @@ async fn streams_that_wait_rest_and_go_on_where_they_stood() {
     let one = async || (0.5..1.5).contains(&cluster.metric("stentor_gateway_resting_subscriptions").await);
     until("one is left", one).await;
 }
+
+/// The response to a registration tells whether a conversation is a live room.
+#[tokio::test]
+async fn a_gateway_that_leaves_a_gap_to_its_only_session_registers_again() {
+    let cluster = Cluster::with_conversation("c", &["ann"], 1).await;
+    let mut ann = cluster.device("ann", "phone").await;
+    ann.subscribe("c", 1).await;
+    cluster.world.append("c", b"pushed");
+    ann.events("c", 1, 2).await;
+    assert_eq!(cluster.world.registrations_of("c"), 1);
+    drop(cluster.world.hold_back(|| cluster.world.append("c", b"missed")));
+    cluster.world.append("c", b"behind the gap");
+    assert_eq!(ann.events("c", 2, 4).await, ["missed", "behind the gap"]);
+    until("it registers again", async || cluster.world.registrations_of("c") == 2).await;
+}

@@ -51,6 +51,9 @@ pub enum AccessVerb {
     /// Let a participant write again
     #[command(name = "unsilence")]
     Unmute(RestrictArgs),
+    /// List who may only read, with the viewers of a live room
+    #[command(name = "silenced")]
+    Mutes(InArgs),
     /// Make, list and revoke links by which users join
     #[command(subcommand)]
     Link(LinkVerb),
@@ -188,6 +191,7 @@ impl AccessVerb {
             Self::Permissions { at, .. }
             | Self::Slow { at, .. }
             | Self::Bans(at)
+            | Self::Mutes(at)
             | Self::Requests(at)
             | Self::JoinPublic(at)
             | Self::Explain { at, .. }

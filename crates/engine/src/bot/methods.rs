@@ -60,8 +60,8 @@ fn of_conversations(method: &str) -> Option<Need> {
         "Create" => Need::Token,
         "Inbox" => Need::Scope(BotScope::ReadAll),
         "AddParticipant" | "ChangeRole" | "ChangeParticipants" | "ListPublic" | "Delete" | "Clear" | "Update"
-        | "SetAvatar" | "SetPermissions" | "Restrict" | "ListBans" | "CreateLink" | "ListLinks" | "RevokeLink"
-        | "Join" | "ListApplicants" | "AnswerApplicant" | "WithdrawInvitation" | "ListInvited" => {
+        | "SetAvatar" | "SetPermissions" | "Restrict" | "ListBans" | "ListMutes" | "CreateLink" | "ListLinks"
+        | "RevokeLink" | "Join" | "ListApplicants" | "AnswerApplicant" | "WithdrawInvitation" | "ListInvited" => {
             Need::Scope(BotScope::Manage)
         }
         // A bot is never invited: whoever may add participants adds it at once.

@@ -91,6 +91,22 @@ pub(super) fn view<R: Rows>(
     })
 }
 
+/// As [`view`], for a deletion. A viewer who has written can delete for as long as the channel is public.
+pub(super) fn view_to_delete<R: Rows>(
+    txn: &mut Txn<'_, R>,
+    entity: &Entity,
+    actor: &Actor,
+    head: &ConversationRow,
+) -> Result<View, ApplyError> {
+    let view = view(txn, entity, actor, head)?;
+    if !head.ruled || view.may_read().is_ok() || txn.ctx.level < SINCE {
+        return Ok(view);
+    }
+    let Some(from) = public::since(txn.rows.get(&entity.access())?) else { return Ok(view) };
+    let has_written = txn.rows.get(&viewer_key(entity, command::text(&actor.user)))?.is_some();
+    Ok(if has_written { view.into_outsider(from) } else { view })
+}
+
 /// The key of a user's `Viewer` row.
 pub fn viewer_key(entity: &Entity, user: &str) -> RowKey {
     entity.key(Kind::Viewer, &[user.as_bytes()])

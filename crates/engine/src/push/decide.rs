@@ -53,7 +53,7 @@ verdicts! {
     Muted "MUTED" "the conversation is muted";
     Paused "PAUSED" "the user or the device has paused notifications";
     LevelNone "LEVEL_NONE" "the preferences allow no notifications";
-    NotMentioned "NOT_MENTIONED" "the preferences allow only mentions";
+    NotMentioned "NOT_MENTIONED" "the preferences, or the default of a live room, allow only mentions";
     QuietHours "QUIET_HOURS" "it is within the quiet hours, in the device's time zone";
 }
 
@@ -149,12 +149,14 @@ impl Judge<'_> {
         let (own, of_user) = self.preferences(device);
         let (of_conversation, levels) = (self.user.level(), [self.user.level(), own.level(), of_user.level()]);
         let level = levels.into_iter().find(|level| *level != PushLevel::Unspecified).unwrap_or(PushLevel::All);
+        // A crowd's comments notify only those who have asked for it in this conversation.
+        let is_crowded = self.reader.in_live_room && of_conversation == PushLevel::Unspecified;
         let is_addressed =
             message.mentions(&self.user.user) || self.is_direct && of_conversation != PushLevel::Mentions;
         let against = first([
             (own.muted_until_ms.max(of_user.muted_until_ms) > self.now_ms, Verdict::Paused),
             (level == PushLevel::None || own.level() == PushLevel::None, Verdict::LevelNone),
-            (level == PushLevel::Mentions && !is_addressed, Verdict::NotMentioned),
+            ((level == PushLevel::Mentions || is_crowded) && !is_addressed, Verdict::NotMentioned),
         ]);
         against.or_else(|| {
             let hours = own.quiet_hours.or(of_user.quiet_hours)?;

@@ -125,6 +125,18 @@ fn each_rule_stops_a_notification_and_a_mention_overrides_none_of_them() {
 }
 
 #[test]
+fn a_live_room_notifies_of_mentions_unless_its_own_level_asks_for_more() {
+    let in_live_room = |change: Change| {
+        verdict(|scene| {
+            (scene.reader.in_live_room, scene.of_user.level) = (true, PushLevel::All.into());
+            change(scene);
+        })
+    };
+    let changes: [Change; 3] = [|_| {}, Scene::mention, |it| it.user.level = PushLevel::All.into()];
+    assert_eq!(changes.map(in_live_room), [Verdict::NotMentioned, Verdict::Notify, Verdict::Notify]);
+}
+
+#[test]
 fn the_most_specific_level_counts_and_a_device_that_is_off_stays_off() {
     use PushLevel::{All, Mentions, None as Off, Unspecified as Unset};
     use Verdict::{LevelNone, NotMentioned, Notify};

@@ -1,7 +1,7 @@
 // A conversation's title, how the user keeps it, and its participants.
 
 import { useSignal } from "@preact/signals";
-import { type Participant, Role, type SetViewRequest } from "@stentor/client";
+import { type Participant, Restriction, Role, type SetViewRequest } from "@stentor/client";
 import type { VNode } from "preact";
 import { useEffect } from "preact/hooks";
 import type { Room } from "../model/room.js";
@@ -17,7 +17,7 @@ import { ConversationNotifications } from "./Notifications.js";
 import { Identity } from "./Person.js";
 import { Field, type Fields, Form } from "./parts.js";
 import { Clearing, VanishingSettings } from "./spaces/History.js";
-import { Bans, isMutedNow, Manage, PermissionSettings } from "./spaces/Moderation.js";
+import { isMutedNow, Manage, PermissionSettings, Restrictions } from "./spaces/Moderation.js";
 import { SpaceSettings } from "./spaces/Spaces.js";
 
 const ROWS = 30;
@@ -60,7 +60,8 @@ export function Details({ room }: { room: Room }): VNode {
       {room.may("invite") && <Invite room={room} />}
       <VanishingSettings room={room} />
       <PermissionSettings room={room} />
-      <Bans room={room} />
+      <Restrictions room={room} restriction={Restriction.BAN} />
+      {room.shown.value?.permissions?.public && <Restrictions room={room} restriction={Restriction.MUTE} />}
       <SpaceSettings room={room} />
       <h3>{t.controls.participants(room.info.value?.participants ?? 0)}</h3>
       <ul>

@@ -156,7 +156,7 @@ async fn a_direct_conversation_of_others_looks_absent(nodes: &Nodes) {
     let user = json!({ "conversation": "$", "user": "bob" });
     let mut calls: Vec<(String, Value)> = Vec::new();
     for (service, methods, request) in [
-        ("Conversations", "Show ListParticipants ListBans ListLinks ListApplicants Explain CreateLink", &id),
+        ("Conversations", "Show ListParticipants ListBans ListMutes ListLinks ListApplicants Explain CreateLink", &id),
         ("Conversations", "Clear Delete ListInvited AnswerInvitation AnswerMessageRequest", &id),
         ("Conversations", "AnswerInvitation AnswerMessageRequest", &json!({ "conversation": "$", "decline": true })),
         ("Conversations", "AddParticipant RemoveParticipant AnswerApplicant Explain WithdrawInvitation", &user),

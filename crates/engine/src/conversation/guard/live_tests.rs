@@ -109,6 +109,18 @@ fn a_viewer_writes_without_joining_and_leaves_a_row_for_an_erasure() {
 }
 
 #[test]
+fn a_viewer_deletes_an_own_comment_after_the_stream_has_ended() {
+    let mut room = room(0);
+    let [own, other] = ["eve", "fay"].map(|user| room.sends(user));
+    room.sets("ann", Permissions { live: Some(false), ..Permissions::default() });
+    assert_eq!([room.sends("eve"), room.relates("eve", Relation::Edit, (&own, "eve"))], ["NOT_A_PARTICIPANT"; 2]);
+    assert_eq!(room.relates("eve", Relation::Deleted, (&other, "fay")), "NOT_A_PARTICIPANT");
+    assert!(passes(&room.relates("eve", Relation::Deleted, (&own, "eve"))));
+    room.sets("ann", Permissions { public: Some(false), ..Permissions::default() });
+    assert_eq!(room.relates("fay", Relation::Deleted, (&other, "fay")), "NOT_A_PARTICIPANT");
+}
+
+#[test]
 fn bans_mutes_slow_mode_and_the_send_permission_hold_for_viewers() {
     let mut room = room(0);
     let seq = room.sends("eve");

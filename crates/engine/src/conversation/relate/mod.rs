@@ -211,7 +211,8 @@ fn standing<R: Rows>(
 ) -> Result<(View, Rights), ApplyError> {
     use Relation::{Deleted, Edit, ReactionAdded, ReactionRemoved, Voted};
     Ok(match relation {
-        ReactionAdded | ReactionRemoved | Voted | Edit | Deleted => {
+        Deleted => (live::view_to_delete(txn, entity, actor, head)?, live::rights_of(txn, entity, actor, head)?),
+        ReactionAdded | ReactionRemoved | Voted | Edit => {
             (live::view(txn, entity, actor, head)?, live::rights_of(txn, entity, actor, head)?)
         }
         _ => (view(txn, entity, actor, head)?, rights_of(txn, entity, actor, head)?),

@@ -14,5 +14,8 @@ export const live = {
   delete: "Delete",
   report: "Report",
   mute: "Mute for an hour",
+  mutes: "Muted users",
+  noMutes: "Nobody is muted.",
+  liftMuteOf: (name: string): string => `Lift the mute of ${name}`,
   ban: "Ban",
 };

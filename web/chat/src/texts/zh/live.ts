@@ -16,5 +16,8 @@ export const live: Catalogue["live"] = {
   delete: "删除",
   report: "举报",
   mute: "禁言一小时",
+  mutes: "禁言名单",
+  noMutes: "没有人被禁言。",
+  liftMuteOf: (name) => `解除对 ${name} 的禁言`,
   ban: "封禁",
 };

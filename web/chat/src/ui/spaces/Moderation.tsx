@@ -1,4 +1,4 @@
-// Permissions, the role and restrictions of one participant, and the list of bans.
+// Permissions, the role and restrictions of one participant, and the lists of bans and mutes.
 
 import { useSignal } from "@preact/signals";
 import { type Ban, ConversationKind, type Participant, Restriction, Role } from "@stentor/client";
@@ -126,36 +126,41 @@ export function Manage({ room, participant, onClose }: ManageProps): VNode {
   );
 }
 
-export function Bans({ room }: { room: Room }): VNode | null {
+type Restricted = Pick<Ban, "user" | "untilMs">;
+
+/** The banned or the muted users. A live room's viewers are in no other list. */
+export function Restrictions({ room, restriction }: { room: Room; restriction: Restriction }): VNode | null {
   const { client, chat, id: conversation } = room;
-  const [isOpen, head] = [useSignal(false), room.shown.value?.head];
-  // Each ban and each lifting is an event.
+  const [isOpen, head, isBan] = [useSignal(false), room.shown.value?.head, restriction === Restriction.BAN];
+  // Each restriction and each lifting is an event.
   const load = useMemo(
-    () => async (after: string) => {
-      const { bans, next } = await client.listBans({ conversation, after, limit: 50 });
-      return { items: bans, next };
-    },
-    [client, conversation, head],
+    () =>
+      async (after: string): Promise<{ items: Restricted[]; next: string }> => {
+        const page = await (isBan ? client.listBans : client.listMutes)({ conversation, after, limit: 50 });
+        return { items: "bans" in page ? page.bans : page.mutes, next: page.next };
+      },
+    [client, conversation, head, isBan],
   );
   if (room.partner || room.role < Role.ADMIN) return null;
   const lift = (user: string): unknown =>
-    client.restrict({ conversation, user, restriction: Restriction.BAN, lift: true }).catch(chat.report);
-  const row = ({ user, untilMs }: Ban): VNode => (
+    client.restrict({ conversation, user, restriction, lift: true }).catch(chat.report);
+  const liftLabel = isBan ? t.spaces.liftBanOf : t.live.liftMuteOf;
+  const row = ({ user, untilMs }: Restricted): VNode => (
     <PersonLine
       key={user}
       chat={chat}
       user={user}
       about={untilMs ? t.spaces.until(moment(untilMs)) : t.spaces.untilLifted}
     >
-      <button type="button" aria-label={t.spaces.liftBanOf(chat.people.label(user))} onClick={() => lift(user)}>
+      <button type="button" aria-label={liftLabel(chat.people.label(user))} onClick={() => lift(user)}>
         {t.spaces.lift}
       </button>
     </PersonLine>
   );
   return (
     <details onToggle={({ currentTarget }) => (isOpen.value = currentTarget.open)}>
-      <summary>{t.spaces.bans}</summary>
-      {isOpen.value && <Paged load={load} row={row} empty={t.spaces.noBans} />}
+      <summary>{isBan ? t.spaces.bans : t.live.mutes}</summary>
+      {isOpen.value && <Paged load={load} row={row} empty={isBan ? t.spaces.noBans : t.live.noMutes} />}
     </details>
   );
 }
