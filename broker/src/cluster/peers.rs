@@ -66,7 +66,7 @@ fn is_back(known: &Weak<Node>, peer: BrokerId, lane: Lane) {
     let asked = node.clone();
     asked.spawn(async move {
         if lane == Lane::Control {
-            node.links.parking.connected(peer);
+            node.links.parking.connected(&node.replicas, peer);
         }
         for hosted in node.replicas.leaders() {
             let replicas: Vec<_> = hosted.raft.voter_ids().chain(hosted.raft.learner_ids()).collect();

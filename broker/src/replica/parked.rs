@@ -155,8 +155,11 @@ impl Parking {
         self.tables.lock().stable.remove(&shard);
     }
 
-    /// A stream to a peer is new: what was on the way to it may be lost.
-    pub(crate) fn connected(&self, peer: BrokerId) {
+    /// A stream to a peer is new: what was on the way to it may be lost, and its process may have restarted. Its learners
+    /// confirm no parking, so an awake leader must hear from them again before it parks.
+    pub(crate) fn connected(&self, replicas: &Replicas, peer: BrokerId) {
+        let has_learner = |hosted: &Arc<HostedShard>| hosted.raft.learner_ids().any(|id| id.broker == peer);
+        self.ticking(replicas).into_iter().filter(has_learner).for_each(|hosted| hosted.idle.wake());
         self.tables.lock().leads.forget(peer);
     }
 }
