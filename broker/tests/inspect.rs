@@ -12,7 +12,7 @@ async fn found(cluster: &Cluster, prefix: &str, limit: u32) -> Vec<String> {
     let (token, mut ids, mut after) = (cluster.token("operator", None, true), Vec::new(), String::new());
     loop {
         let asked =
-            with_token(FindConversationsRequest { prefix: prefix.into(), after, limit, allow_partial: false }, &token);
+            with_token(FindConversationsRequest { prefix: prefix.into(), after, limit, ..Default::default() }, &token);
         let page = AdminClient::new(cluster.api(0)).find_conversations(asked).await.unwrap().into_inner();
         ids.extend(page.conversations.into_iter().map(|shown| shown.conversation));
         after = page.next;

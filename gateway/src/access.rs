@@ -130,7 +130,8 @@ impl Core {
                     gap.notify_one();
                 }
                 let tags: HashSet<u32> = latest.tags.into_iter().collect();
-                let sessions = self.places.read().matching(|it| it.access_tags.iter().any(|tag| tags.contains(tag)));
+                let sessions =
+                    self.places.read().matching(|it| it.access_tags.lock().iter().any(|tag| tags.contains(tag)));
                 join(self.recheck_all(sessions), sleep(SEARCH_INTERVAL)).await;
             }
         };
@@ -151,10 +152,10 @@ impl Core {
     /// A failed read is retried once, and then ends the session.
     async fn recheck(&self, session: Arc<Inbox>) {
         let Some(caller) = session.caller() else { return };
-        let mut checked = self.cluster().check_access(caller).await;
+        let mut checked = self.cluster().check_access(&caller).await;
         if checked == Err(BadToken::Unchecked) {
             sleep(HEDGE_DELAY).await;
-            checked = self.cluster().check_access(caller).await;
+            checked = self.cluster().check_access(&caller).await;
         }
         if let Err(why) = checked {
             session.disown(why);

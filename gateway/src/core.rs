@@ -225,7 +225,7 @@ impl Core {
 
     /// Ends a session whose token is good no longer.
     pub(crate) fn judge(&self, session: &Inbox) {
-        let judged = session.caller().map(|caller| self.keys().check(caller, self.wall_ms() / 1_000));
+        let judged = session.caller().map(|caller| self.keys().check(&caller, self.wall_ms() / 1_000));
         if let Some(Err(why)) = judged {
             session.disown(why);
         }
@@ -243,7 +243,7 @@ impl Core {
         self.keys.send_replace(Arc::new(keys));
         // Not under the lock: there may be very many.
         let sessions = self.places.read().everybody();
-        for session in sessions.iter().filter(|it| it.caller().is_some_and(is_affected)) {
+        for session in sessions.iter().filter(|it| it.caller().as_deref().is_some_and(is_affected)) {
             self.judge(session);
             // A device learns the policy from its Welcome. Without one, it takes every conversation for plain.
             if session.caller().is_some_and(|it| it.device.is_some() && encrypting.contains(&&it.app)) {
@@ -487,7 +487,7 @@ impl Core {
 
     /// The credential of a device's session at this gateway.
     pub(crate) fn caller_of(&self, who: &Who) -> Option<Caller> {
-        self.sessions.lock().get(who)?.1.caller().cloned()
+        self.sessions.lock().get(who)?.1.caller().map(Arc::unwrap_or_clone)
     }
 
     /// A session's connection ended.

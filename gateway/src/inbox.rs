@@ -6,6 +6,7 @@ use std::{
     sync::{Arc, OnceLock, atomic::AtomicBool},
 };
 
+use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
 use stentor_engine::{
     access::sight::Sight,
@@ -214,10 +215,10 @@ impl Drop for CloseOnDrop<'_> {
 pub(crate) struct Inbox {
     news: Mutex<News>,
     notify: Notify,
-    /// Whose token began the session; nobody's where one answer is waited for.
-    caller: Option<Box<Caller>>,
+    /// The owner of the session's latest token; nobody where one answer is waited for.
+    caller: ArcSwapOption<Caller>,
     /// The tags of the rows that can revoke or suspend that caller.
-    pub(crate) access_tags: Box<[u32]>,
+    pub(crate) access_tags: Mutex<Box<[u32]>>,
     /// The session has asked for the viewers of some live room.
     pub(crate) watches_viewers: AtomicBool,
 }
@@ -225,12 +226,20 @@ pub(crate) struct Inbox {
 impl Inbox {
     /// That of a session.
     pub(crate) fn of(caller: Caller) -> Self {
-        Self { access_tags: stentor_api::access::tags_of(&caller), caller: Some(Box::new(caller)), ..Self::default() }
+        let inbox = Self::default();
+        inbox.set_caller(caller);
+        inbox
     }
 
-    /// Whose token began the session.
-    pub(crate) fn caller(&self) -> Option<&Caller> {
-        self.caller.as_deref()
+    /// The owner of the session's latest token.
+    pub(crate) fn caller(&self) -> Option<Arc<Caller>> {
+        self.caller.load_full()
+    }
+
+    pub(crate) fn set_caller(&self, caller: Caller) {
+        let mut tags = self.access_tags.lock();
+        *tags = stentor_api::access::tags_of(&caller);
+        self.caller.store(Some(Arc::new(caller)));
     }
 
     /// Something for which there is always room: every answer was asked for, and questions are bounded.

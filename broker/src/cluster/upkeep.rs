@@ -60,6 +60,7 @@ pub(crate) async fn rounds(node: Arc<Node>) {
         // A shard without traffic may be checkpointed yet, and changes no more after that.
         if round.is_multiple_of(PARKED_ROUNDS) {
             all = node.replicas.all().iter().filter(|hosted| !at_rest.contains(&hosted.shard)).cloned().collect();
+            node.replicas.all().iter().for_each(|hosted| hosted.effects.answers.lock().expire(node.wall_ms()));
         }
         let may_keep_log = node.store.may_keep_log();
         for hosted in &all {

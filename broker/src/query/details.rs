@@ -8,7 +8,6 @@ use stentor_proto::{
 };
 
 use super::{Context, Query, permissions, public::Viewer, reader::NotRead, unread};
-use crate::replica::shard::HostedShard;
 
 impl Query for ShowRequest {
     type Response = Conversation;
@@ -25,7 +24,7 @@ impl Query for ShowRequest {
         }
         let (of, mut shown) = ((&caller.entity, &caller.view), caller.view.show(&self.conversation)?);
         shown.version = caller.view.version(cx.hosted.reader.seq_floor(caller.entity.app()), cx.level);
-        add_details(cx.hosted, of, cx.lookup.read.is_some(), &mut shown).await?;
+        add_details(cx, of, &mut shown).await?;
         shown.last_message_seq = cx.lookup.read.map_or(0, |_| caller.view.last_message_seq());
         shown.last_call_seq = cx.lookup.read.map_or(0, |_| caller.view.last_call_seq());
         match cx.lookup.read {
@@ -41,11 +40,11 @@ impl Query for ShowRequest {
 
 /// An entry of a list gets only the details that fit on one line.
 async fn add_details(
-    hosted: &HostedShard,
+    Context { hosted, lookup, .. }: Context<'_>,
     (entity, view): (&Entity, &View),
-    in_list: bool,
     shown: &mut Conversation,
 ) -> Result<(), NotRead> {
+    let in_list = lookup.read.is_some();
     if !view.has_details() {
         return Ok(());
     }
@@ -55,7 +54,7 @@ async fn add_details(
     match &mut shown.details {
         Some(details) if in_list => {
             details.description = None;
-            details.fields.clear();
+            details.fields.retain(|_, _| lookup.with_fields);
             details.conversations.clear();
         }
         _ => {}

@@ -15,8 +15,11 @@ impl Query for FindConversationsRequest {
 
     async fn run(&self, cx: Context<'_>, _: Admin) -> Result<Self::Response, NotRead> {
         let after = (!self.after.is_empty()).then(|| ConversationId::from_field("after", &self.after)).transpose()?;
-        let ids =
-            cx.hosted.reader.conversations(&cx.lookup.app, &self.prefix, after.as_ref(), limit(self.limit)).await?;
+        let (reader, app, limit) = (&cx.hosted.reader, &cx.lookup.app, limit(self.limit));
+        let ids = match self.fields.is_empty() {
+            true => reader.conversations(app, &self.prefix, after.as_ref(), limit).await?,
+            false => reader.conversations_with(app, &self.fields, &self.prefix, after.as_ref(), limit).await?,
+        };
         let conversations =
             ids.iter().map(|id| UserConversationState { conversation: id.to_string(), ..Default::default() });
         Ok(UserState { conversations: conversations.collect(), ..UserState::default() })

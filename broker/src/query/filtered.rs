@@ -1,15 +1,19 @@
-//! History pages of messages only, around a time, or by a list of seqs. They are assembled from ordinary pages
+//! History pages that are folded, of messages only, around a time, or by a list of seqs. They are assembled from ordinary pages
 //! (`dispatch::page`), so they show exactly what those show.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use stentor_engine::{delivery::header, limits};
+use stentor_engine::{
+    delivery::header,
+    folding::{Class, class},
+    limits,
+};
 use stentor_proto::{
     Message,
     ids::Seq,
     internal::Read,
     reason::Reason,
-    v1::{EventKind, HistoryRequest, HistoryResponse, Item, Related, item},
+    v1::{Hidden, HiddenReason, HistoryRequest, HistoryResponse, Item, Related, item},
 };
 
 use super::{
@@ -27,6 +31,9 @@ const GROWTH: usize = 8;
 /// Pages of the search for the last message near the head: 73 items.
 const TAIL_PAGES: usize = 3;
 
+/// An item's first and last seq, and its class.
+type Span = (u64, u64, Class);
+
 /// Where a scan continues.
 #[derive(Clone, Copy)]
 enum Bound {
@@ -37,7 +44,9 @@ enum Bound {
 /// One page of a conversation, with the request's filters if it has any.
 pub(crate) async fn page(hosted: &HostedShard, read: &Read, at: Circumstances) -> Result<HistoryResponse, NotRead> {
     match &read.request {
-        Some(request) if request.messages_only || request.around_ms.is_some() || !request.seqs.is_empty() => {
+        Some(request)
+            if request.messages_only || request.folded || request.around_ms.is_some() || !request.seqs.is_empty() =>
+        {
             Box::pin(filtered(Collector::new(hosted, read, request, at), request)).await
         }
         _ => dispatch::page(hosted, read, at).await,
@@ -125,8 +134,13 @@ struct Collector<'a> {
     /// The ordinary read that is made next.
     read: Read,
     messages_only: bool,
+    folded: bool,
+    without_thread_replies: bool,
     /// By first seq.
     items: BTreeMap<u64, (Item, Option<Related>)>,
+    /// The items that count towards the limit, and the other events of a folded page.
+    counted: usize,
+    uncounted: usize,
     bytes: usize,
     max_bytes: usize,
     at: Circumstances,
@@ -141,8 +155,21 @@ impl<'a> Collector<'a> {
             0 => limits::PAGE_BYTES,
             bytes => bytes.min(limits::PAGE_BYTES),
         };
-        let (read, messages_only) = (Read { request: Some(plain), ..read.clone() }, request.messages_only);
-        Self { hosted, read, messages_only, items: BTreeMap::new(), bytes: 0, max_bytes, at, head: 0, outsider: false }
+        Self {
+            hosted,
+            read: Read { request: Some(plain), ..read.clone() },
+            messages_only: request.messages_only,
+            folded: request.folded,
+            without_thread_replies: request.without_thread_replies,
+            items: BTreeMap::new(),
+            counted: 0,
+            uncounted: 0,
+            bytes: 0,
+            max_bytes,
+            at,
+            head: 0,
+            outsider: false,
+        }
     }
 
     fn of_caller(cx: Context<'a>, request: &HistoryRequest) -> Self {
@@ -169,11 +196,43 @@ impl<'a> Collector<'a> {
         Ok(page)
     }
 
-    /// Adds an item unless the page is full. The first item always fits.
-    fn add(&mut self, seq: u64, item: Item, related: &[Related], limit: usize) -> bool {
+    /// Takes an item as the filters say. False: the page is full.
+    fn take(&mut self, (first, last, class): Span, item: Item, related: &[Related], limit: usize) -> bool {
+        let is_counted = match class {
+            Class::Change | Class::Other if self.messages_only => return true,
+            Class::Change if self.folded => {
+                let folded = Hidden { from: first, to: last, reason: HiddenReason::NotForYou.into() };
+                return self.hide(hidden_of(&item).unwrap_or(folded));
+            }
+            Class::Other if self.folded => false,
+            _ => true,
+        };
+        let count = if is_counted { self.counted } else { self.uncounted };
+        if count >= limit || !self.add(first, item, related) {
+            return false;
+        }
+        *(if is_counted { &mut self.counted } else { &mut self.uncounted }) += 1;
+        true
+    }
+
+    /// Adds a hidden range, and joins it with one of the same reason beside it.
+    fn hide(&mut self, mut range: Hidden) -> bool {
+        let beside = self.items.range(..range.from).next_back().into_iter().chain(self.items.range(range.to..).next());
+        let Some(other) = beside.filter_map(|(_, (item, _))| hidden_of(item)).find(|it| it.reason == range.reason)
+        else {
+            return self.add(range.from, Item { item: Some(item::Item::Hidden(range)) }, &[]);
+        };
+        self.items.remove(&other.from);
+        (range.from, range.to) = (range.from.min(other.from), range.to.max(other.to));
+        self.items.insert(range.from, (Item { item: Some(item::Item::Hidden(range)) }, None));
+        true
+    }
+
+    /// Adds an item if it fits. The first item always does.
+    fn add(&mut self, seq: u64, item: Item, related: &[Related]) -> bool {
         let related = related.binary_search_by_key(&seq, |it| it.seq).ok().map(|at| related[at].clone());
         let bytes = self.bytes + item.encoded_len() + related.as_ref().map_or(0, Message::encoded_len);
-        let fits = self.items.len() < limit && (bytes <= self.max_bytes || self.items.is_empty());
+        let fits = self.items.len() < limits::PAGE_ITEMS && (bytes <= self.max_bytes || self.items.is_empty());
         if fits {
             self.bytes = bytes;
             self.items.insert(seq, (item, related));
@@ -183,16 +242,15 @@ impl<'a> Collector<'a> {
 
     /// Collects until the page has `limit` items. Returns the seq of the bound to continue with, or 0 at the end.
     async fn scan(&mut self, mut bound: Bound, limit: usize, pages: usize) -> Result<u64, NotRead> {
-        let (is_backward, mut size) =
-            (matches!(bound, Bound::Before(_)), limit.saturating_sub(self.items.len()).max(1));
+        let (is_backward, mut size) = (matches!(bound, Bound::Before(_)), limit.saturating_sub(self.counted).max(1));
         'scan: for _ in 0..pages {
             let HistoryResponse { mut items, related, more, .. } = self.dense(bound, size).await?;
             if is_backward {
                 items.reverse();
             }
             for item in items {
-                let (first, last, is_message) = span(&item)?;
-                if (is_message || !self.messages_only) && !self.add(first, item, &related, limit) {
+                let span @ (first, last, _) = self.span(&item)?;
+                if !self.take(span, item, &related, limit) {
                     break 'scan;
                 }
                 bound = if is_backward { Bound::Before(first) } else { Bound::After(last) };
@@ -200,7 +258,7 @@ impl<'a> Collector<'a> {
             if !more {
                 return Ok(0);
             }
-            if self.items.len() >= limit {
+            if self.counted >= limit {
                 break;
             }
             size = (size * GROWTH).min(limits::PAGE_ITEMS);
@@ -216,14 +274,25 @@ impl<'a> Collector<'a> {
         for seq in seqs {
             let HistoryResponse { mut items, related, .. } = self.dense(Bound::After(seq.saturating_sub(1)), 1).await?;
             if let Some(item) = items.pop().filter(|item| matches!(item.item, Some(item::Item::Record(_)))) {
-                let (found, _, is_message) = span(&item)?;
-                if found == seq && (is_message || !self.messages_only) && !self.add(seq, item, &related, limit) {
+                let span = self.span(&item)?;
+                if span.0 == seq && !self.take(span, item, &related, limit) {
                     return Ok(handled);
                 }
             }
             handled = seq;
         }
         Ok(0)
+    }
+
+    fn span(&self, item: &Item) -> Result<Span, Reason> {
+        match &item.item {
+            Some(item::Item::Hidden(hidden)) => Ok((hidden.from, hidden.to, Class::Change)),
+            Some(item::Item::Record(record)) => {
+                let event = header(record).map_err(|_| Reason::Damaged)?;
+                Ok((event.seq, event.seq, class(&event, self.without_thread_replies)))
+            }
+            None => Err(Reason::Internal),
+        }
     }
 
     fn finish(self) -> HistoryResponse {
@@ -238,14 +307,6 @@ impl<'a> Collector<'a> {
     }
 }
 
-/// An item's first and last seq, and whether it is a message or an action.
-fn span(item: &Item) -> Result<(u64, u64, bool), Reason> {
-    match &item.item {
-        Some(item::Item::Hidden(hidden)) => Ok((hidden.from, hidden.to, false)),
-        Some(item::Item::Record(record)) => {
-            let event = header(record).map_err(|_| Reason::Damaged)?;
-            Ok((event.seq, event.seq, matches!(event.kind(), EventKind::Message | EventKind::Action)))
-        }
-        None => Err(Reason::Internal),
-    }
+fn hidden_of(item: &Item) -> Option<Hidden> {
+    if let Some(item::Item::Hidden(hidden)) = item.item { Some(hidden) } else { None }
 }

@@ -5,6 +5,7 @@
 //! heads, which are on the delivery path, have their own frames (`dispatch.rs`).
 
 mod access;
+mod answers;
 mod app_data;
 mod avatars;
 mod bot_inbox;
@@ -133,6 +134,8 @@ public_queries! {
     stentor_proto::push_queries::FindUser,
     stentor_proto::push_queries::Owners,
     stentor_proto::push_queries::Users,
+    stentor_proto::method::bots::AppendText,
+    stentor_proto::method::bots::GetText,
     stentor_proto::method::calls::Get,
     stentor_proto::method::cards::Get,
     stentor_proto::rtc_queries::Row,

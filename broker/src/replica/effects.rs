@@ -13,6 +13,7 @@ use arc_swap::ArcSwap;
 use hashbrown::HashMap;
 use parking_lot::Mutex;
 use stentor_engine::{
+    bot::answers::Answers,
     effect::{Applied, Effect},
     live::viewers::Totals,
     task::TaskKind,
@@ -39,6 +40,8 @@ pub(crate) struct ShardEffects {
     pub(crate) feeds: ShardFeeds,
     /// What gateways have reported of the shard's live rooms.
     pub(crate) viewers: Mutex<Totals>,
+    /// The answers that bots are streaming.
+    pub(crate) answers: Mutex<Answers>,
     /// Wakes the shard's task runner.
     pub(crate) tasks: Notify,
     /// Since when the oldest task of each kind has waited, for metrics.
@@ -54,6 +57,7 @@ impl ShardEffects {
             interest,
             feeds: ShardFeeds::new(shard),
             viewers: Mutex::default(),
+            answers: Mutex::default(),
             tasks: Notify::new(),
             oldest_task_ms: Mutex::default(),
         })

@@ -182,7 +182,9 @@ async fn a_comment_notifies_no_host_and_can_be_deleted_after_the_stream() {
     let seq = stage.call("bob", "Messages/Send", json!({ "text": "hello" })).await.unwrap()["seq"].clone();
     let ann = Way::Http(stage.cluster.channel("gateway-1"), stage.cluster.token("ann", "desk"));
     let token = json!({ "token": { "provider": "PUSH_PROVIDER_CUSTOM", "token": "desk" } });
-    ann.call("Push/Register", &token).await.unwrap();
+    let webhook = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    stage.cluster.run_line(&format!("admin push delivery --webhook http://{}", webhook.local_addr().unwrap())).well();
+    until("the gateway knows the webhook", async || ann.call("Push/Register", &token).await.is_ok()).await;
     let verdict = async || stage.call("ann", "Push/Explain", json!({ "seq": seq })).await.unwrap().to_string();
     assert!(verdict().await.contains("NOT_MENTIONED"), "{}", verdict().await);
     stage.set(json!({ "live": false })).await;

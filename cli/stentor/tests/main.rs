@@ -51,6 +51,7 @@ mod resume;
 mod revocation;
 mod rotation;
 mod rtc_state;
+mod screens;
 mod search;
 mod services;
 mod sign_in;

@@ -10,9 +10,13 @@ use std::{
 use futures_util::future::join_all;
 use serde_json::json;
 use stentor_proto::{
+    Message,
+    frame::ServerFrame,
     ids::{AppId, DeviceId, UserId},
+    method::{Method, users::RenewToken},
     v1::{
-        GetPresenceRequest, Send, SubscribeRequest, messages_client::MessagesClient, presence_client::PresenceClient,
+        GetPresenceRequest, RenewTokenRequest, Request, Response, Rpc, Send, SubscribeRequest,
+        messages_client::MessagesClient, presence_client::PresenceClient, request, response,
     },
 };
 use stentor_transport::{
@@ -221,4 +225,45 @@ async fn who_came_with_a_removed_key_is_cut_off_in_time() {
         device.send(stentor_proto::v1::Ping { token: 7 }).await;
         assert!(matches!(device.next().await, stentor_proto::frame::ServerFrame::Pong(_)));
     }
+}
+
+async fn renew(device: &mut Device, token: String) -> Result<(), String> {
+    let request = RenewTokenRequest { token }.encode_to_vec().into();
+    let call = Some(request::Call::Rpc(Rpc { method: RenewToken::PATH.into(), request }));
+    device.send(Request { id: 1, call }).await;
+    loop {
+        match device.next().await {
+            ServerFrame::Response(Response { result: Some(response::Result::Refusal(refusal)), .. }) => {
+                return Err(refusal.reason);
+            }
+            ServerFrame::Response(_) => return Ok(()),
+            ServerFrame::Fatal(fatal) => panic!("{fatal:?}"),
+            _ => {}
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_renewed_session_lives_and_ends_with_its_new_token() {
+    let cluster = Processes::up(1, 1);
+    let token = |line: &str| cluster.run_line(&format!("token {line}")).well().stdout.trim().to_owned();
+    let [first, second] = ["1h", "2h"].map(|ttl| token(&format!("--user ann --device phone --for {ttl}")));
+    let mut device = Device::connect(cluster.quic("gateway-1"), &cluster.tls, "ann").await;
+    device.greet(first.clone(), 7).await.unwrap();
+    device.send(resume(&[], false)).await;
+    for other in ["--user bob --device phone", "--user ann --device desk", "--user ann --device phone --admin"] {
+        assert_eq!(renew(&mut device, token(other)).await.unwrap_err(), "PERMISSION_DENIED");
+    }
+    renew(&mut device, second.clone()).await.unwrap();
+    cluster.run(&["admin", "revoke", "--revoked-token", &first], b"").well();
+    assert_eq!(refused(cluster.channel("gateway-1"), first.clone()).await, "TOKEN_REVOKED");
+    assert_eq!(renew(&mut device, first).await.unwrap_err(), "TOKEN_REVOKED");
+    cluster.run(&["admin", "revoke", "--revoked-token", &second], b"").well();
+    assert_eq!(device.fatal().await, "TOKEN_REVOKED");
+
+    let mut device = Device::connect(cluster.quic("gateway-1"), &cluster.tls, "bob").await;
+    device.greet(cluster.token("bob", "phone"), 7).await.unwrap();
+    device.send(resume(&[], false)).await;
+    renew(&mut device, token("--user bob --device phone --for 5s")).await.unwrap();
+    assert_eq!(device.fatal().await, "TOKEN_EXPIRED");
 }

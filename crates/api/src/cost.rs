@@ -75,11 +75,11 @@ pub(crate) fn of(path: &str, call: &Call) -> Cost {
         }
         "Encryption/ClaimKeyPackages" => writes(1).and(Meter::Calls, WIDE_READ),
         "Encryption/ListGroupKeys" => Cost::of(Meter::Calls, WIDE_READ),
-        // A user without sends left can still stay in a call, and hang up.
-        "Calls/Decline" | "Calls/Leave" | "Calls/End" | "Calls/Renew" => read,
+        // A user without sends left can still stay connected or in a call, and hang up.
+        "Users/RenewToken" | "Calls/Decline" | "Calls/Leave" | "Calls/End" | "Calls/Renew" => read,
         // A bot polls however much it sends. A webhook that changes is charged as a creation by its handler.
         "Bots/GetUpdates" | "Bots/SetWebhook" => read,
-        "Bots/Answer" | "Bots/StreamText" => Cost::signal(bytes).and(Meter::Calls, 1),
+        "Bots/Answer" | "Bots/StreamText" | "Bots/AppendText" => Cost::signal(bytes).and(Meter::Calls, 1),
         // Drafts are saved while the user types, and other users cause the copies.
         "Users/SetView" | "Encryption/PutCopies" => read.and(Meter::SendBytes, bytes),
         "Conversations/Inbox" => match count::<conversations::Inbox>(call, |request| request.conversations.len()) {

@@ -106,7 +106,8 @@ pub(crate) fn handler(path: &str) -> Result<Handler, Refusal> {
         users::CreateDevicePassword => h.create_device_password(claims, request),
         users::UpdateProfile => h.update_profile(claims, request),
         users::GetProfiles => h.profiles(claims, request, via.max_bytes_or(limits::PAGE_BYTES)),
-        users::WatchProfiles => needs_session(request),
+        users::WatchProfiles => needs_session(request, "`users` can be watched only on a device's connection; use `Users/GetProfiles`"),
+        users::RenewToken => needs_session(request, "only a device's connection has a `token` to renew"),
         users::Search => h.search_users(claims, request, via.max_bytes_or(limits::PAGE_BYTES)),
         users::SetAvatar => h.set_user_avatar(claims, request),
         users::GetAvatar => h.user_avatar(claims, request),
@@ -210,6 +211,8 @@ fn bots_handler(path: &str) -> Result<Handler, Refusal> {
         method::bots::SetCommands => h.set_commands(claims, request),
         method::bots::Answer => h.answer_privately(claims, request),
         method::bots::StreamText => h.stream_text(claims, request),
+        method::bots::AppendText => h.append_text(claims, request),
+        method::bots::GetText => h.text_so_far(claims, request),
         method::bots::ResolveNumber => h.resolve_number(claims, request),
         method::bots::GetMe => h.get_me(claims, request),
         method::bots::SetWebhook => h.set_bot_webhook(claims, request),
@@ -318,9 +321,9 @@ async fn inbox(
     h.inbox(claims, request, via.max_bytes_or(4 * limits::PAGE_BYTES)).await
 }
 
-/// A session serves this method itself, because it keeps the watch.
-async fn needs_session(_: v1::WatchProfilesRequest) -> Result<v1::WatchProfilesResponse, Refusal> {
-    Err(Reason::Malformed.with("`users` can be watched only on a device's connection; use `Users/GetProfiles`"))
+/// A session serves such a method itself, because it keeps the result.
+async fn needs_session<Request, Response>(_: Request, problem: &str) -> Result<Response, Refusal> {
+    Err(Reason::Malformed.with(problem))
 }
 
 /// A device sends with the `Send` frame. Only ciphertext travels without a number, since it may have to be encrypted again.

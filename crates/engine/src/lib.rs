@@ -6,6 +6,7 @@
 
 pub mod entities;
 pub mod fields;
+pub mod folding;
 // Outside `cfg_if!`, because its exported macro is used by path.
 #[cfg(feature = "server")]
 pub mod kinds;

@@ -7,6 +7,11 @@ use stentor_proto::{
 
 use crate::entities::{self, is_link};
 
+/// The longest start of a text that has at most so many bytes.
+pub fn prefix(text: &str, max_bytes: usize) -> &str {
+    (0..=max_bytes.min(text.len())).rev().find_map(|end| text.get(..end)).unwrap_or_default()
+}
+
 /// A text with its entities.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Text {
@@ -68,7 +73,7 @@ impl Text {
     pub fn shorten(&mut self, max_bytes: usize) {
         if self.body.len() > max_bytes {
             let room = max_bytes.saturating_sub('…'.len_utf8());
-            self.keep(0, (0..=room).rev().find(|&end| self.body.is_char_boundary(end)).unwrap_or_default());
+            self.keep(0, prefix(&self.body, room).len());
             self.body.push('…');
         }
     }

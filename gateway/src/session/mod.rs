@@ -10,6 +10,7 @@ mod outgoing;
 mod presence;
 mod profiles;
 mod rates;
+mod renewal;
 mod requests;
 mod rtc;
 mod screening;

@@ -97,7 +97,7 @@ impl Session {
     pub(super) fn disappear(&mut self) {
         if let Some(here) = self.here.take() {
             let device = self.device(&here, PresenceState::Offline);
-            self.core.left(&self.who, self.inbox.caller(), self.server.session_no(), device);
+            self.core.left(&self.who, self.inbox.caller().as_deref(), self.server.session_no(), device);
         }
     }
 

@@ -8,14 +8,14 @@ use stentor_engine::{limits, session::frames};
 use stentor_proto::{
     method::{
         Method,
-        users::{SetView, WatchProfiles},
+        users::{RenewToken, SetView, WatchProfiles},
     },
     reason::Reason,
     v1::{self, Refusal, response},
 };
 use stentor_transport::token::Claims;
 
-use super::{Session, rtc::Joined};
+use super::{Session, renewal, rtc::Joined};
 
 /// Upper bound of what a frame adds to an encoded response: prefix, id, tag and length.
 const RESPONSE_OVERHEAD_BYTES: usize = 32;
@@ -74,6 +74,12 @@ impl Session {
         if let Some(v1::request::Call::WatchPresence(watched)) = call {
             return self.watch_presence(id, watched);
         }
+        if let Some(v1::request::Call::Rpc(rpc)) = &call
+            && rpc.method == RenewToken::PATH
+        {
+            let renewal = renewal::renew(self.core.clone(), self.inbox.clone(), rpc.request.clone());
+            return self.calls.push(Box::pin(async move { (id, renewal.await, None) }));
+        }
         if matches!(call, Some(v1::request::Call::SetView(_)))
             || matches!(&call, Some(v1::request::Call::Rpc(rpc)) if rpc.method == SetView::PATH)
         {
@@ -82,7 +88,7 @@ impl Session {
         }
         let mut handlers = Handlers::new(self.core.clone());
         if let (Some(v1::request::Call::Rpc(rpc)), Some(caller)) = (&call, self.inbox.caller()) {
-            handlers = handlers.for_call(&rpc.method, caller);
+            handlers = handlers.for_call(&rpc.method, &caller);
         }
         // What stands around the shortest events in a frame is a tenth of them.
         let max_bytes = (self.core.config.limits.max_frame_bytes - limits::FRAME_OVERHEAD_BYTES) / 10 * 9;
@@ -112,6 +118,8 @@ impl Session {
         if let Some(joined) = joined {
             self.joined_call(joined);
         }
+        // The call may have renewed the token.
+        self.inbox.caller().into_iter().for_each(|caller| self.lifetime.renew(caller.expires_s));
         self.respond(id, result);
     }
 

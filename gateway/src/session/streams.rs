@@ -179,7 +179,8 @@ impl Session {
     pub(super) fn resume(&mut self, resume: v1::Resume) {
         self.credit.resume(resume.credit_bytes);
         self.streams.contacts = resume.with_contacts.then_some(None);
-        self.begin_resume(!resume.only_listed, true);
+        let skips = resume::Skips { history: resume.skip_history, max_backlog: resume.max_backlog };
+        self.begin_resume(!resume.only_listed, true, skips);
         for cursor in &resume.delivered {
             self.begin(&cursor.conversation, From::After(Seq(cursor.seq)), true, (0, 0));
         }
@@ -193,7 +194,7 @@ impl Session {
     /// The same for a caller without a device, who may want one conversation only.
     pub(super) fn resume_for_caller(&mut self, request: &v1::SubscribeRequest) {
         let only = !request.conversation.is_empty();
-        self.begin_resume(!only, request.with_delayed);
+        self.begin_resume(!only, request.with_delayed, resume::Skips::default());
         self.streams.from_head = request.from_head;
         self.streams.contacts = request.with_contacts.then_some(None);
         self.streams.left = Some(BTreeMap::new());
@@ -355,7 +356,8 @@ impl Session {
             },
             None => {
                 let kept = (listed.delivered, listed.read);
-                let from_head = resuming && self.streams.from_head;
+                let skips_history = listed.delivered == 0 && self.skips().history;
+                let from_head = resuming && (self.streams.from_head || skips_history);
                 let left = self.streams.left.as_mut().and_then(|left| left.remove_entry(listed.conversation.as_str()));
                 let from = match left {
                     Some((_, from)) => from,

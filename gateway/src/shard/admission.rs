@@ -23,7 +23,8 @@ impl Shard {
             child.push(command, ticket, around);
             return child.flush(around);
         }
-        let of_session = ticket.inbox.caller().map(|caller| Owner::caller(caller.app.as_str(), caller.user.as_str()));
+        let caller = ticket.inbox.caller();
+        let of_session = caller.as_ref().map(|caller| Owner::caller(caller.app.as_str(), caller.user.as_str()));
         match self.proposal_gate.admit(of_session.unwrap_or_else(|| Owner::of_encoded(&command)), command.len()) {
             Ok(permit) if self.pipe.has_room(command.len()) => {
                 // There is room, so the pipe takes it.

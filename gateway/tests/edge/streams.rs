@@ -385,3 +385,19 @@ async fn a_gateway_that_leaves_a_gap_to_its_only_session_registers_again() {
     assert_eq!(ann.events("c", 2, 4).await, ["missed", "behind the gap"]);
     until("it registers again", async || cluster.world.registrations_of("c") == 2).await;
 }
+
+#[tokio::test]
+async fn a_resume_skips_the_history_of_a_new_device_and_long_backlogs() {
+    let cluster = Cluster::start().await;
+    ["far", "near", "new"].into_iter().for_each(|name| cluster.world.create(name, &["ann"], 20));
+    let cursors = [("far", 14), ("near", 15)];
+    for (skip_history, max_backlog, starts) in
+        [(true, None, [14, 15, 20]), (false, Some(5), [20, 15, 20]), (false, Some(20), [14, 15, 0])]
+    {
+        let mut ann = cluster.device("ann", "phone").await;
+        ann.send(v1::Resume { skip_history, max_backlog, ..resume(&cursors, false) }).await;
+        let mut states = [ann.state().await, ann.state().await, ann.state().await];
+        states.sort_by_key(|state| state.conversation.clone());
+        assert_eq!(states.map(|state| state.after_seq), starts);
+    }
+}

@@ -31,7 +31,7 @@ pub(crate) struct Changes {
 /// The effect of one write of a row.
 #[derive(Default)]
 pub(crate) struct Change {
-    entries: [Option<(Vec<u8>, bool)>; 2],
+    entries: Vec<(Vec<u8>, bool)>,
     stale: Option<Entity>,
     /// An app and a user.
     user: Option<(String, String)>,
@@ -65,22 +65,28 @@ impl Change {
                 let (app, user) = directory::user_of(&parts)?;
                 return Some(Self { user: Some((app.to_owned(), user.to_owned())), ..Self::default() });
             }
-            Kind::Hold | Kind::Details => (None, true),
+            Kind::Hold => (None, true),
+            // The checkpoint removes the entries of a row that is not in memory. Until then, readers check the row.
+            Kind::Details => {
+                let (old, new) = (keys::fields(&parts, before().flatten()), keys::fields(&parts, after));
+                let entries = old.symmetric_difference(&new).map(|entry| (entry.clone(), new.contains(entry)));
+                return Some(Self { entries: entries.collect(), stale: keys::conversation(&parts), user: None });
+            }
             kind if keys::USER_KINDS.contains(&kind) && before().map(|row| row.is_some()) != Some(after.is_some()) => {
                 (Some((keys::user(key.as_bytes(), &parts)?, after.is_some())), false)
             }
             _ => return None,
         };
         let stale = if is_stale { keys::conversation(&parts) } else { None };
-        Some(Self { entries: [entry, None], stale, user: None })
+        Some(Self { entries: Vec::from_iter(entry), stale, user: None })
     }
 
     fn of_scope(key: &[u8], parts: &Parts<'_>, before: Option<Option<&Row>>, after: Option<&Row>) -> Option<Self> {
         let (exists, has_ids) = (after.is_some(), has_client_ids(after));
         let user = if before.map(|row| row.is_some()) == Some(exists) { None } else { keys::user(key, parts) };
         let ids = (before.map(has_client_ids) != Some(has_ids)).then(|| (keys::client_ids(key, parts), has_ids));
-        (user.is_some() || ids.is_some())
-            .then(|| Self { entries: [user.map(|it| (it, exists)), ids], ..Self::default() })
+        let entries: Vec<_> = user.map(|it| (it, exists)).into_iter().chain(ids).collect();
+        (!entries.is_empty()).then(|| Self { entries, ..Self::default() })
     }
 }
 
@@ -96,7 +102,7 @@ impl Changes {
     pub(crate) fn add(&mut self, change: Option<Change>) -> usize {
         let Some(Change { entries, stale, user }) = change else { return 0 };
         let mut bytes = 0;
-        for (entry, exists) in entries.into_iter().flatten() {
+        for (entry, exists) in entries {
             let size = ROW_OVERHEAD_BYTES + entry.len();
             bytes += if self.entries.insert(entry, exists).is_none() { size } else { 0 };
         }
@@ -112,8 +118,7 @@ impl Changes {
 
     /// Records the changes of a newer layer, and returns roughly the bytes of memory that they add.
     pub(crate) fn extend(&mut self, newer: Self) -> usize {
-        let entries =
-            newer.entries.into_iter().map(|entry| Change { entries: [Some(entry), None], ..Change::default() });
+        let entries = newer.entries.into_iter().map(|entry| Change { entries: vec![entry], ..Change::default() });
         let stale = newer.stale.into_iter().map(|stale| Change { stale: Some(stale), ..Change::default() });
         let users = newer.users.into_iter().flat_map(|(app, users)| std::iter::repeat(app).zip(users));
         let users = users.map(|user| Change { user: Some(user), ..Change::default() });

@@ -8,12 +8,18 @@
 //! client ids   5 │ key of a scope that has some, without its sub key │ hash of the sub key
 //! names        6 │ see `crate::directory`
 //! public       9 │ u8 app_len │ app │ id
+//! field       10 │ u8 app_len │ app │ hash of a custom field's name and value │ id
 //! ```
 //!
 //! Outside the entries of the directory of users, user and device names appear only as hashes.
 
+use std::collections::BTreeSet;
+
 use ring::digest::{Context, SHA256};
-use stentor_engine::key::{Entity, Kind, Parts};
+use stentor_engine::{
+    key::{Entity, Kind, Parts},
+    rows::Row,
+};
 
 const DIRECTORY: u8 = 1;
 const USER: u8 = 2;
@@ -22,6 +28,7 @@ const OWN_EXPIRY: u8 = 4;
 pub(crate) const CLIENT_IDS: u8 = 5;
 pub(crate) const NAMES: u8 = 6;
 const PUBLIC: u8 = 9;
+const FIELD: u8 = 10;
 /// Users choose their names, and a collision would hide one user's conversation from an erasure.
 const HASH_BYTES: usize = 16;
 
@@ -50,8 +57,22 @@ pub(crate) fn public(app: &[u8], id: &[u8]) -> Vec<u8> {
     [&[PUBLIC, app.len() as u8], app, id].concat()
 }
 
-pub(super) fn is_directory(entry: &[u8]) -> bool {
-    entry.first() == Some(&DIRECTORY)
+/// As [`directory`], for the conversations that have a custom field with this value.
+pub(crate) fn field(app: &[u8], (name, value): (&str, &str), id: &[u8]) -> Vec<u8> {
+    let hash = hash(&[&name.len().to_le_bytes()[..2], name.as_bytes(), value.as_bytes()]);
+    [&[FIELD, app.len() as u8], app, &hash, id].concat()
+}
+
+/// The entries for the custom fields of a `Details` row.
+pub(super) fn fields(key: &Parts<'_>, row: Option<&Row>) -> BTreeSet<Vec<u8>> {
+    let Some(Row::Details(row)) = row else { return BTreeSet::new() };
+    let fields = row.details.iter().flat_map(|details| &details.fields);
+    fields.map(|(name, value)| field(key.app, (name, value), key.id)).collect()
+}
+
+/// Whether a checkpoint derives the entry from the rows of a stale conversation.
+pub(super) fn is_derived(entry: &[u8]) -> bool {
+    matches!(entry.first(), Some(&(DIRECTORY | FIELD)))
 }
 
 /// The prefix of a user's entries.

@@ -1,4 +1,4 @@
-//! The index of a shard's conversations on disk: by id, by user, and by the age of their oldest event. Like the task
+//! The index of a shard's conversations on disk: by id, by user, by custom field, and by the age of their oldest event. Like the task
 //! index, it is derived from the rows and local to a replica. A checkpoint writes it in the same batch as the rows, and a
 //! replica whose summary is missing or names another checkpoint rebuilds it when it opens. It also holds the entries
 //! of [`crate::directory`].
@@ -7,7 +7,7 @@ mod age;
 mod changes;
 pub(crate) mod keys;
 
-use std::{hash::BuildHasher, ops::Range};
+use std::{collections::BTreeSet, hash::BuildHasher, ops::Range};
 
 use foldhash::fast::FixedState;
 use stentor_engine::{
@@ -34,7 +34,7 @@ const ENTRY_AREA: u16 = SHARD_AREA + 0x10;
 /// Last, so that no entry is the largest key of a flushed table, which RocksDB copies into its MANIFEST.
 const SUMMARY_AREA: u16 = SHARD_AREA + 0x11;
 /// Part of the summary. Raise it when entries are derived differently, so that replicas rebuild them.
-const VERSION: u64 = 3;
+const VERSION: u64 = 4;
 const REBUILD_BATCH_BYTES: usize = 1 << 20;
 
 fn disk_key(area: u16, shard: ShardId, entry: &[u8]) -> Vec<u8> {
@@ -102,14 +102,15 @@ pub(crate) fn update(
     layer: &Layer,
     batch: &mut Batch,
 ) -> Result<(), DbError> {
-    // A conversation whose directory entry changes is also stale.
-    for (entry, exists) in layer.index.entries.iter().filter(|(entry, _)| !keys::is_directory(entry)) {
+    // A conversation whose derived entries change is also stale.
+    for (entry, exists) in layer.index.entries.iter().filter(|(entry, _)| !keys::is_derived(entry)) {
         let key = disk_key(ENTRY_AREA, shard, entry);
         if *exists { put(batch, &key, &[]) } else { batch.delete(key) }
     }
     let snapshot = db.snapshot();
     let view = View { snapshot: &snapshot, layer };
     for conversation in &layer.index.stale {
+        update_fields(&view, shard, &conversation.details(), batch)?;
         let head_key = conversation.head();
         let Some(parts) = Parts::of(head_key.as_bytes()) else { continue };
         let key = disk_key(ENTRY_AREA, shard, &keys::directory(parts.app, parts.id));
@@ -132,6 +133,18 @@ pub(crate) fn update(
     Ok(())
 }
 
+fn update_fields(view: &View<'_>, shard: ShardId, details: &RowKey, batch: &mut Batch) -> Result<(), DbError> {
+    let Some((row, parts)) = view.layer.rows.get(details).zip(Parts::of(details.as_bytes())) else { return Ok(()) };
+    let (old, new) = (keys::fields(&parts, view.stored_row(details)?.as_ref()), keys::fields(&parts, row.as_ref()));
+    replace(shard, (&old, &new), batch);
+    Ok(())
+}
+
+fn replace(shard: ShardId, (old, new): (&BTreeSet<Vec<u8>>, &BTreeSet<Vec<u8>>), batch: &mut Batch) {
+    old.difference(new).for_each(|entry| batch.delete(disk_key(ENTRY_AREA, shard, entry)));
+    new.difference(old).for_each(|entry| put(batch, &disk_key(ENTRY_AREA, shard, entry), &[]));
+}
+
 fn update_users(view: &View<'_>, shard: ShardId, batch: &mut Batch) -> Result<(), DbError> {
     for (app, users) in &view.layer.index.users {
         for user in users {
@@ -139,8 +152,7 @@ fn update_users(view: &View<'_>, shard: ShardId, batch: &mut Batch) -> Result<()
             let old = directory::read_name(&entity, |key| view.stored_row(key))?;
             let new = directory::read_name(&entity, |key| view.row(key))?;
             let [old, new] = [old, new].map(|name| directory::entries(app, user, name.as_deref()));
-            old.difference(&new).for_each(|entry| batch.delete(disk_key(ENTRY_AREA, shard, entry)));
-            new.difference(&old).for_each(|entry| put(batch, &disk_key(ENTRY_AREA, shard, entry), &[]));
+            replace(shard, (&old, &new), batch);
         }
     }
     Ok(())
@@ -220,6 +232,8 @@ fn derive(
             if public::since(Some(&decode(key, value)?)).is_some() {
                 emit(&keys::public(parts.app, parts.id), &[])?;
             }
+        } else if parts.kind == Kind::Details {
+            keys::fields(&parts, Some(&decode(key, value)?)).iter().try_for_each(|entry| emit(entry, &[]))?;
         } else if parts.kind != Kind::Conversation {
             keys::user(key, &parts).map_or(Ok(()), |entry| emit(&entry, &[]))?;
             if parts.kind == Kind::ClientScope && has_client_ids(Some(&decode(key, value)?)) {
@@ -241,7 +255,7 @@ fn seek_from(key: &[u8], parts: &Parts<'_>) -> Option<Vec<u8>> {
         return Some(next);
     }
     let entity = &key[..key.len() - parts.sub.len() - 1];
-    let kinds = [Kind::Conversation, Kind::Access].into_iter().chain(keys::USER_KINDS);
+    let kinds = [Kind::Conversation, Kind::Details, Kind::Access].into_iter().chain(keys::USER_KINDS);
     let next = match is_conversation {
         true => kinds.filter(|kind| *kind >= parts.kind).min(),
         false => Some(Kind::Profile).filter(|kind| *kind > parts.kind),

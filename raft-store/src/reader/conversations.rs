@@ -1,4 +1,4 @@
-//! Finds conversations by id, by user and by age: the conversation index on disk, merged with its changes in memory.
+//! Finds conversations by id, by custom field, by user and by age: the conversation index on disk, merged with its changes in memory.
 
 use std::{
     collections::{BTreeMap, BTreeSet, btree_map::Entry},
@@ -8,6 +8,7 @@ use std::{
 use stentor_engine::{
     conversation::expire::cutoff_ms,
     key::{Entity, Parts, RowKey, prefix_end},
+    rows::Row,
 };
 use stentor_proto::{Bytes, ids::ConversationId};
 
@@ -20,6 +21,8 @@ use crate::{
 
 /// Conversations in one page of [`Expiring`].
 const EXPIRING_PAGE: usize = 1_024;
+/// The entries of one custom field that are read at a time.
+const FIELD_PAGE: usize = 128;
 
 impl ShardReader {
     async fn index_entries(&self, range: Range<Vec<u8>>, limit: usize) -> Result<Vec<Vec<u8>>, ReadError> {
@@ -58,6 +61,58 @@ impl ShardReader {
         limit: usize,
     ) -> Result<Vec<ConversationId>, ReadError> {
         self.ids(|id| keys::public(app.as_bytes(), id.as_bytes()), prefix, after, limit).await
+    }
+
+    /// As [`Self::conversations`], for those that have all of these custom fields. It reads a page of each field's entries in
+    /// turn, and skips to the first id that all can have, so the rarest value bounds its cost.
+    pub async fn conversations_with(
+        &self,
+        app: &str,
+        fields: &BTreeMap<String, String>,
+        prefix: &str,
+        after: Option<&ConversationId>,
+        limit: usize,
+    ) -> Result<Vec<ConversationId>, ReadError> {
+        let (mut found, mut from) = (Vec::new(), after.map_or_else(Vec::new, |id| successor(id.as_str().as_bytes())));
+        while found.len() < limit {
+            let mut pages = Vec::with_capacity(fields.len());
+            for (name, value) in fields {
+                let entry = |id: &[u8]| keys::field(app.as_bytes(), (name, value), id);
+                let range = entry(from.as_slice().max(prefix.as_bytes()))..prefix_end(&entry(prefix.as_bytes()));
+                let (id_at, entries) = (entry(&[]).len(), self.index_entries(range, FIELD_PAGE).await?);
+                pages.push(entries.into_iter().map(|mut entry| entry.split_off(id_at)).collect::<Vec<_>>());
+            }
+            let is_in_all = |id: &&Vec<u8>| pages.iter().all(|page| page.binary_search(id).is_ok());
+            let common = pages.iter().take(1).flatten().filter(is_in_all);
+            let ids = common.map(|id| ConversationId::new(id).map_err(|_| bad_entry(id))).collect::<Result<_, _>>()?;
+            found.extend(self.having(app, fields, ids).await?);
+            let Some(settled) = pages.iter().filter_map(|page| page.get(FIELD_PAGE - 1)).min() else { break };
+            let next = |page: &Vec<Vec<u8>>| match page.iter().find(|id| *id > settled) {
+                None if page.len() == FIELD_PAGE => Some(successor(settled)),
+                id => id.cloned(),
+            };
+            let Some(next) = pages.iter().map(next).collect::<Option<Vec<_>>>() else { break };
+            from = next.into_iter().max().unwrap_or_default();
+        }
+        found.truncate(limit);
+        Ok(found)
+    }
+
+    /// Those of the conversations that exist and have these fields. An entry can outlast both for a while.
+    async fn having(
+        &self,
+        app: &str,
+        fields: &BTreeMap<String, String>,
+        ids: Vec<ConversationId>,
+    ) -> Result<Vec<ConversationId>, ReadError> {
+        let entities = ids.iter().map(|id| Entity::conversation(app, id.as_str()));
+        let rows = self.rows(entities.flat_map(|it| [it.head(), it.details()]).collect()).await?;
+        let matches = |rows: &[Option<Row>]| {
+            let [head, Some(Row::Details(row))] = rows else { return false };
+            let has = |(name, value)| row.details.as_ref().is_some_and(|it| it.fields.get(name) == Some(value));
+            listed_head(head.as_ref()).is_some() && fields.iter().all(has)
+        };
+        Ok(ids.into_iter().zip(rows.chunks(2)).filter_map(|(id, rows)| matches(rows).then_some(id)).collect())
     }
 
     async fn ids(

@@ -4,7 +4,7 @@ use futures_util::{StreamExt, TryStreamExt, future::join_all, stream};
 use stentor_api::{Cluster, Handlers};
 use stentor_engine::{
     gossip::device_hash,
-    rules::{LEVEL_4, LEVEL_5},
+    rules::{LEVEL_4, LEVEL_5, LEVEL_6},
     slots::{self, ListCursor, Slots},
 };
 use stentor_proto::method::admin;
@@ -29,6 +29,9 @@ use crate::query::reader::{NotRead, Reader};
 const PAGE: u32 = 100;
 /// Questions to shards that one call has open.
 const AT_ONCE: usize = 8;
+/// The custom fields of a filter, and the bytes of as many of the largest ones.
+const MAX_FIELDS: usize = 8;
+const MAX_FIELD_BYTES: usize = MAX_FIELDS * (64 + 1_024);
 
 pub(super) fn question(admin: &Claims, shard: ShardId, what: lookup::What) -> Lookup {
     let (app, user) = (admin.app.to_string(), admin.user.to_string());
@@ -48,8 +51,11 @@ pub(super) async fn find(
     admin: &Claims,
     asked: FindConversationsRequest,
 ) -> Result<FindConversationsResponse, Refusal> {
-    let calls = &api.handlers().allowing_partial(asked.allow_partial);
-    calls.check_level(LEVEL_4)?;
+    let calls = &api.handlers().allowing_partial(asked.allow_partial).with_fields(asked.with_fields);
+    calls.check_level(if asked.fields.is_empty() { LEVEL_4 } else { LEVEL_6 })?;
+    Reason::Malformed.at_most("fields", asked.fields.len(), MAX_FIELDS, "entries")?;
+    let bytes = asked.fields.iter().map(|(name, value)| name.len() + value.len()).sum();
+    Reason::Malformed.at_most("fields", bytes, MAX_FIELD_BYTES, "bytes")?;
     let limit = if asked.limit == 0 { PAGE } else { asked.limit.min(PAGE) };
     // The cursor of 0.2.0 is only the last id.
     let has_slots = api.level() >= LEVEL_5;
@@ -57,7 +63,7 @@ pub(super) async fn find(
         let slots = api.slots().origin(Slot::of(admin.app.as_str(), &asked.after).0);
         (!asked.after.is_empty()).then(|| ListCursor { slots, after: asked.after.clone() })
     });
-    let ask = |part| find_in(api, calls, admin, part, (asked.prefix.clone(), limit));
+    let ask = |part| find_in(api, calls, admin, part, (&asked, limit));
     let (mut pages, mut found) =
         (stream::iter(calls.list_parts(from)?).map(ask).buffered(calls.concurrency(AT_ONCE)), Vec::new());
     while found.len() < limit as usize
@@ -82,9 +88,9 @@ async fn find_in(
     calls: &Handlers,
     admin: &Claims,
     ListCursor { slots, after }: ListCursor,
-    (prefix, limit): (String, u32),
+    (asked, limit): (&FindConversationsRequest, u32),
 ) -> Result<Vec<ListCursor>, Refusal> {
-    let what = lookup::What::Directory(FindConversationsRequest { prefix, after, limit, allow_partial: false });
+    let what = lookup::What::Directory(FindConversationsRequest { after, limit, ..asked.clone() });
     let ask = |shard: ShardId, part: Slots| {
         let lookup = Lookup { slots: slots::stated(&part), ..question(admin, shard, what.clone()) };
         calls.if_available(shard, move || listed(api, lookup.clone()))

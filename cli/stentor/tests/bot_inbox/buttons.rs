@@ -5,7 +5,7 @@ use stentor_client::{Client, Incoming};
 use tokio::time::timeout;
 
 use super::{Scene, until};
-use crate::support::DEADLINE;
+use crate::support::{DEADLINE, next};
 
 fn with_button(data: &str) -> Value {
     let buttons = json!({ "rows": [[{ "text": "Go", "data": data }]] });
@@ -109,6 +109,29 @@ pub(super) async fn private_commands_and_answers_reach_nobody_else(scene: &Scene
     assert_eq!(cat.refusal("Bots/Invoke", json!({ "bot": "oracle", "text": "/ask darn" })).await, "WORD_BLOCKED");
 }
 
+/// Runs after the filter `rude` was set.
+pub(super) async fn an_answer_grows_in_parts_and_a_late_reader_catches_up(scene: &Scene) {
+    let bot = scene.bot("writer", &[]).await;
+    let ann = scene.group("story", &["eve", "writer"]).await;
+    let (own, reader) = (scene.member(&bot, "story"), device(scene, "eve", "story").await);
+    let part = |offset: usize, text: &str| json!({ "stream": "s", "offset": offset, "text": text });
+    for (offset, text, length) in [(0, "Once ", 5), (9, "a gap", 5), (5, "upon da", 12), (5, "upon da", 12)] {
+        assert_eq!(own.call("Bots/AppendText", part(offset, text)).await["length"], length);
+    }
+    for body in ["0 s\nOnce ", "5 s\nupon da"] {
+        let pick = |item| if let Incoming::Signal { signal, .. } = item { Some(signal.body) } else { None };
+        assert_eq!(next(&reader, pick).await, body);
+    }
+    assert_eq!(own.refusal("Bots/AppendText", part(12, "rn")).await, "WORD_BLOCKED");
+    assert_eq!(own.refusal("Bots/AppendText", part(70_000, "x")).await, "BODY_TOO_LARGE");
+    let read = json!({ "user": "writer", "stream": "s", "offset": 2 });
+    assert_eq!(ann.call("Bots/GetText", read.clone()).await, json!({ "text": "ce upon da", "length": 12 }));
+    ann.call("Conversations/RemoveParticipant", json!({ "user": "eve" })).await;
+    assert_eq!(scene.user("eve", "story").refusal("Bots/GetText", read).await, "NOT_A_PARTICIPANT");
+    ann.call("Conversations/Restrict", json!({ "user": "writer", "restriction": "RESTRICTION_MUTE" })).await;
+    assert_eq!(own.refusal("Bots/AppendText", part(12, "y")).await, "MUTED");
+}
+
 pub(super) async fn an_encrypted_conversation_has_no_bots(scene: &Scene) {
     let mut bot = scene.bot("outsider", &["READ_ALL"]).await;
     let ann = scene.group("sealed", &["outsider"]).await;
@@ -124,6 +147,7 @@ pub(super) async fn an_encrypted_conversation_has_no_bots(scene: &Scene) {
         (&ann, "Bots/PressButton", json!({ "seq": seq, "data": "a" })),
         (&ann, "Bots/Invoke", json!({ "bot": "outsider", "text": "/go" })),
         (&own, "Bots/StreamText", json!({ "stream": "s" })),
+        (&own, "Bots/AppendText", json!({ "stream": "s" })),
     ] {
         assert_eq!(member.refusal(method, request).await, "ENCRYPTION_REQUIRED", "{method}");
     }

@@ -256,7 +256,7 @@ async fn run_column(
             }
             None => grpc.call(line.method, &request).await,
         };
-        let needs_frames = line.method == "Users/WatchProfiles" && frames.is_none();
+        let needs_frames = matches!(line.method, "Users/WatchProfiles" | "Users/RenewToken") && frames.is_none();
         let (got, expected) =
             (outcome(method, &answer), if needs_frames { "MALFORMED" } else { line.expected[column] });
         let leaked: Vec<_> = forbidden.iter().filter(|word| format!("{answer:?}").contains(**word)).collect();

@@ -181,7 +181,7 @@ impl Handlers {
     ) -> Result<ListResponse, Refusal> {
         request.limit = if request.limit == 0 { limits::LIST_PAGE } else { request.limit.min(limits::LIST_PAGE) };
         let archived = request.archived;
-        let handlers = &self.allowing_partial(request.allow_partial);
+        let handlers = &self.allowing_partial(request.allow_partial).with_fields(request.with_fields);
         // Without it a shard lists everything, as sessions need.
         if *request.request.get_or_insert_default() {
             self.check_level(stentor_engine::rules::LEVEL_5)?;

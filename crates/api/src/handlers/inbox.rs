@@ -83,7 +83,8 @@ impl Handlers {
     ) -> Result<InboxResponse, Refusal> {
         // Only a conversation's own shard can tell whether it belongs in such a selection.
         let needs_shards = request.unread || request.spaces || !request.conversations.is_empty();
-        let handlers = self.allowing_partial(request.allow_partial.unwrap_or(!needs_shards));
+        let handlers =
+            self.allowing_partial(request.allow_partial.unwrap_or(!needs_shards)).with_fields(request.with_fields);
         handlers.user_inbox_page(claims, request, max_bytes).await
     }
 

@@ -270,5 +270,13 @@ fn check_filters(request: &HistoryRequest) -> Result<bool, Refusal> {
     if is_filtered && request.thread > 0 {
         return Err(Reason::Malformed.with("`thread` cannot be combined with `messagesOnly`, `aroundMs` or `seqs`"));
     }
+    if request.folded && (is_filtered || request.thread > 0) {
+        return Err(
+            Reason::Malformed.with("`folded` cannot be combined with `thread`, `messagesOnly`, `aroundMs` or `seqs`")
+        );
+    }
+    if request.without_thread_replies && !request.folded && !request.messages_only {
+        return Err(Reason::Malformed.with("`withoutThreadReplies` needs `folded` or `messagesOnly`"));
+    }
     Ok(is_filtered)
 }

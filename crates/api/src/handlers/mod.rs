@@ -82,12 +82,20 @@ pub struct Handlers {
     pub(crate) caller: Option<Arc<Caller>>,
     /// Set for a call that may skip shards; see [`Self::allowing_partial`].
     availability: Option<Arc<partial::Availability>>,
+    /// The entries of this call's lists keep their custom fields.
+    with_fields: bool,
 }
 
 impl Handlers {
     /// The handlers of a node.
     pub fn new(cluster: Arc<dyn Cluster>) -> Self {
-        Self { cluster, caller: None, availability: None }
+        Self { cluster, caller: None, availability: None, with_fields: false }
+    }
+
+    /// The handlers for a call whose lists of conversations have custom fields, or not.
+    #[must_use]
+    pub fn with_fields(self, with_fields: bool) -> Self {
+        Self { with_fields, ..self }
     }
 
     /// The cluster, as this node reaches it.
@@ -213,6 +221,7 @@ impl Handlers {
             device: device(claims),
             what: Some(what),
             admin: claims.admin,
+            with_fields: self.with_fields,
             slots: slots::stated(&slots::of_id(claims.app.as_str(), of)),
             ..Lookup::default()
         })

@@ -36,12 +36,13 @@ pub fn need(path: &str) -> Option<Need> {
             "MoveCursors" | "ListDevices" | "RemoveDevice" | "SignOut" | "CreateSignInCode" | "WatchProfiles",
         )
         | ("Users", "SetView" | "RequestContact" | "AnswerContact" | "RemoveContact" | "ListContacts")
-        | ("Users", "ListInvitations" | "CreateDevicePassword") => Need::Never,
+        | ("Users", "ListInvitations" | "CreateDevicePassword" | "RenewToken") => Need::Never,
         ("Presence", "Set") | ("Gateways", _) => Need::Token,
         // A file's id has 128 random bits, so a bot knows only those of the messages that it has got.
         ("Files", "Get" | "Copy") => Need::Scope(Files),
         ("Files", "List") | ("Search", "Messages") | ("Cards", "Get" | "GetCalendarFile") => Need::Scope(ReadAll),
-        ("Cards", "ChangeTask" | "Respond") | ("Bots", "Answer" | "StreamText") => Need::Scope(Send),
+        ("Cards", "ChangeTask" | "Respond") | ("Bots", "Answer" | "StreamText" | "AppendText") => Need::Scope(Send),
+        ("Bots", "GetText") => Need::Scope(ReadAll),
         ("Bots", "GetMe" | "SetCommands" | "ResolveNumber" | "ListInConversation") => Need::Token,
         ("Bots", "GetUpdates" | "SetWebhook") => Need::Scope(Receive),
         // A bot that pressed buttons could loop with another.

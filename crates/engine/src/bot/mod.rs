@@ -1,5 +1,6 @@
 //! Bots: their scopes, their inboxes and the buttons of their messages (docs/features/bots.md).
 
+pub mod answers;
 pub mod audience;
 pub mod buttons;
 pub mod delivery;

@@ -28,6 +28,13 @@ impl Lifetime {
         self.token_ends_s
     }
 
+    /// The session's token now ends then, which can be earlier than before.
+    pub fn renew(&mut self, token_ends_s: u64) {
+        if std::mem::replace(&mut self.token_ends_s, token_ends_s) != token_ends_s {
+            self.check_token_ms = 0;
+        }
+    }
+
     /// When to call [`Self::time`] again.
     pub fn due_ms(&self) -> u64 {
         [self.drained_ms, self.written_ms].into_iter().flatten().fold(self.check_token_ms, u64::min)

@@ -132,14 +132,15 @@ impl Session {
     }
 
     fn start(&mut self, id: u32, mut state: ConversationState) {
+        let max_backlog = self.skips().max_backlog;
         let Some(stream) = self.streams.streams.get_mut(&id) else { return };
         let after = match stream.from {
             From::After(seq) if seq.0 > state.head => {
                 let refusal = Reason::CursorBeyondHead.invalid("seq", seq, format!("at most {}", state.head));
                 return self.stream_refused(id, refusal);
             }
-            From::After(seq) => seq,
-            From::Head => Seq(state.head),
+            From::After(seq) if !stream.resuming || max_backlog.is_none_or(|max| state.head - seq.0 <= max) => seq,
+            From::After(_) | From::Head => Seq(state.head),
         };
         stream.target = Some(Seq(state.head));
         if state.outsider {

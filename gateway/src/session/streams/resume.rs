@@ -9,9 +9,19 @@ const CHECK_INTERVAL_MS: u64 = 1_000;
 /// The most that an id adds to a frame, with room for the frame's other bytes.
 const ID_BYTES: usize = MAX_CONVERSATION_BYTES + 16;
 
+/// Which streams of a resume start at their heads.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Skips {
+    /// Those without a cursor.
+    pub(super) history: bool,
+    /// Those that are further behind.
+    pub(super) max_backlog: Option<u64>,
+}
+
 /// A resume in progress.
 #[derive(Debug)]
 pub(super) struct Resume {
+    skips: Skips,
     pub(super) conversations: u32,
     pub(super) pending: u32,
     listing: bool,
@@ -20,9 +30,13 @@ pub(super) struct Resume {
 }
 
 impl Session {
-    pub(super) fn begin_resume(&mut self, listing: bool, reports_delay: bool) {
+    pub(super) fn begin_resume(&mut self, listing: bool, reports_delay: bool, skips: Skips) {
         let check_ms = reports_delay.then_some(self.core.now_ms() + limits::PARTIAL_AFTER_MS);
-        self.streams.resume = Some(Box::new(Resume { conversations: 0, pending: 0, listing, check_ms }));
+        self.streams.resume = Some(Box::new(Resume { skips, conversations: 0, pending: 0, listing, check_ms }));
+    }
+
+    pub(super) fn skips(&self) -> Skips {
+        self.streams.resume.as_ref().map(|resume| resume.skips).unwrap_or_default()
     }
 
     /// The whole list has come once.

@@ -5,24 +5,26 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use serde_json::{Value, json};
 use stentor_engine::{
     bot::{
+        answers::PART_BYTES,
         buttons::{self, STREAM_BYTES},
         inbox::DATA_BYTES,
         scope,
     },
     limits,
-    rules::LEVEL_5,
+    rules::{LEVEL_5, LEVEL_6},
 };
 use stentor_proto::{
     Message, bot_queries,
     ids::UserId,
     internal::{BotCheck, BotMembers, BotMembersRead, BotUpdateRow, StoredBot, lookup::What},
-    method::Method,
+    method::{Method, bots},
     reason::Reason,
     text::quoted,
     v1::{
-        BotAnswerRequest, BotAnswerResponse, BotScope, BotUpdateKind, ConversationBot, Event, EventKind, InvokeRequest,
-        ListConversationBotsRequest, ListConversationBotsResponse, PressButtonRequest, QueuedUpdate, Refusal, Rpc,
-        Signal, StreamTextRequest, StreamTextResponse,
+        AppendTextRequest, AppendTextResponse, BotAnswerRequest, BotAnswerResponse, BotScope, BotUpdateKind,
+        ConversationBot, Event, EventKind, GetTextRequest, GetTextResponse, InvokeRequest, ListConversationBotsRequest,
+        ListConversationBotsResponse, PressButtonRequest, QueuedUpdate, Refusal, Rpc, Signal, StreamTextRequest,
+        StreamTextResponse,
     },
 };
 use stentor_transport::token::Claims;
@@ -36,6 +38,8 @@ use crate::{
 const ANSWER_TYPE: &str = "application/vnd.stentor.bot-answer+json";
 const STREAM_TYPE: &str = "application/vnd.stentor.stream+json";
 const MAX_URL_BYTES: usize = 2 * 1024;
+/// How much of an answer the filters see before a new part.
+const FILTERED_CONTEXT_BYTES: u32 = 256;
 
 impl Handlers {
     /// Finds these bots among a conversation's present and former participants. The caller must be a participant or an
@@ -183,17 +187,50 @@ impl Handlers {
     ) -> Result<StreamTextResponse, Refusal> {
         self.bot_of(claims)?;
         let StreamTextRequest { conversation, stream, text } = request;
-        if !(1..=STREAM_BYTES).contains(&stream.len()) || stream.contains(char::is_control) {
-            return Err(Reason::Malformed.invalid(
-                "stream",
-                quoted(&stream),
-                "1 to 64 bytes without control characters",
-            ));
-        }
+        check_stream(&stream)?;
         Reason::BodyTooLarge.at_most("text", text.len(), limits::SIGNAL_BYTES, "bytes")?;
         let signal = Signal { conversation, content_type: STREAM_TYPE.into(), ..Signal::default() };
         let body = json!({ "stream": stream, "text": text });
         self.signal_text(claims, signal, &text, body).await.map(|()| StreamTextResponse {})
+    }
+
+    /// Serves `Bots/AppendText`.
+    pub async fn append_text(&self, claims: &Claims, part: AppendTextRequest) -> Result<AppendTextResponse, Refusal> {
+        self.bot_of(claims)?;
+        self.check_level(LEVEL_6)?;
+        check_stream(&part.stream)?;
+        Reason::BodyTooLarge.at_most("text", part.text.len(), PART_BYTES, "bytes")?;
+        let (length, max) = (part.offset as usize + part.text.len(), self.cluster.services().max_body_bytes);
+        if length > max {
+            return Err(
+                Reason::BodyTooLarge.with(format!("`text` makes the answer {length} bytes; the limit is {max}"))
+            );
+        }
+        self.reachable_bot(claims, (&part.conversation, claims.user.as_str()), BotCheck::Send).await?;
+        if let Some(checks) = self.checks(claims) {
+            let text = self.text_before(claims, &part).await? + &part.text;
+            checks.check_text(&crate::queue_owner(claims), text).await?;
+        }
+        self.query::<bots::AppendText>(claims, &part.conversation, &part).await
+    }
+
+    /// The words before a part, so that a filter finds one that is spread over several parts.
+    async fn text_before(&self, claims: &Claims, part: &AppendTextRequest) -> Result<String, Refusal> {
+        let (conversation, stream) = (part.conversation.clone(), part.stream.clone());
+        let offset = part.offset.saturating_sub(FILTERED_CONTEXT_BYTES);
+        let request = GetTextRequest { conversation, user: claims.user.to_string(), stream, offset };
+        let text = self.text_so_far(claims, request).await?.text;
+        // A retry also finds what follows its offset.
+        let text = stentor_engine::text::prefix(&text, (part.offset - offset) as usize);
+        let cut_word = text.split_once(char::is_whitespace).filter(|_| offset > 0);
+        Ok(cut_word.map_or(text, |(_, rest)| rest).to_owned())
+    }
+
+    /// Serves `Bots/GetText`.
+    pub async fn text_so_far(&self, claims: &Claims, request: GetTextRequest) -> Result<GetTextResponse, Refusal> {
+        self.check_level(LEVEL_6)?;
+        let conversation = conversation_id(&request.conversation)?;
+        self.query::<bots::GetText>(claims, conversation.as_str(), &request).await
     }
 
     /// Sends a bot's signal, whose text users will read.
@@ -204,4 +241,11 @@ impl Handlers {
         }
         self.signal(claims, Signal { body: body.to_string().into(), ..signal }).await.map(drop)
     }
+}
+
+fn check_stream(stream: &str) -> Result<(), Refusal> {
+    if !(1..=STREAM_BYTES).contains(&stream.len()) || stream.contains(char::is_control) {
+        return Err(Reason::Malformed.invalid("stream", quoted(stream), "1 to 64 bytes without control characters"));
+    }
+    Ok(())
 }

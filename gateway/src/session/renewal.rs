@@ -1,0 +1,40 @@
+//! Serves `Users/RenewToken`. From then on, the new token's expiry and revocation end the session, and the old one's do not.
+
+use std::sync::Arc;
+
+use stentor_proto::{
+    Bytes, Message,
+    reason::Reason,
+    v1::{Refusal, RenewTokenRequest, RenewTokenResponse, response},
+};
+use stentor_transport::token::{Caller, Claims};
+
+use crate::{core::Core, inbox::Inbox};
+
+pub(super) async fn renew(core: Arc<Core>, session: Arc<Inbox>, request: Bytes) -> response::Result {
+    match replace_caller(&core, &session, request).await {
+        Ok(expires_ms) => response::Result::Rpc(RenewTokenResponse { expires_ms }.encode_to_vec().into()),
+        Err(refusal) => response::Result::Refusal(refusal),
+    }
+}
+
+async fn replace_caller(core: &Arc<Core>, session: &Arc<Inbox>, request: Bytes) -> Result<u64, Refusal> {
+    let request = RenewTokenRequest::decode(request).map_err(|error| Reason::Malformed.with(error.to_string()))?;
+    let old = session.caller().ok_or(Reason::Internal)?;
+    let mut new = core.authenticate(&request.token).await?;
+    new.name_device("device", old.device.as_ref().map_or(&[], |device| device.as_str().as_bytes()))?;
+    if !has_same_rights(&old, &new) {
+        return Err(Reason::PermissionDenied.with("the token must have the session's app, user, device and rights"));
+    }
+    let expires_ms = new.expires_s.saturating_mul(1_000);
+    session.set_caller(new);
+    // A revocation since the check has not found the session.
+    core.judge(session);
+    core.recheck_new(session);
+    Ok(expires_ms)
+}
+
+fn has_same_rights(old: &Caller, new: &Caller) -> bool {
+    let claims = Claims { expires_s: old.expires_s, ..new.claims.clone() };
+    claims == old.claims && (new.guest, &new.device_kind) == (old.guest, &old.device_kind) && new.bot.is_none()
+}
