@@ -8,10 +8,12 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections import deque
 from collections.abc import Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
+from threading import Thread
 
 from harness import Results, Row, conduct, cpu_s, install, running
 from load import ONCE
@@ -19,6 +21,7 @@ from measured import MeasuredCluster
 from support.cluster import BROKERS, Failure, Object, until
 
 BUDGET_PER_S = 20
+IDLE_S = 15
 ARRIVAL_TIMEOUT_S = 1_800
 # Larger workers lose more packets at their one UDP socket. With more workers, the servers get too little CPU.
 VIEWERS_PER_WORKER = 10_000
@@ -174,8 +177,32 @@ def crowd(cluster: MeasuredCluster, results: Results, viewers: int) -> None:
     results.table(f"{viewers:,} guests through a killed leader", rows)
 
 
+def rooms(cluster: MeasuredCluster, results: Results, viewers: int) -> None:
+    """One stream follows as many idle rooms as there would be viewers."""
+
+    def idle_cpu_s() -> float:
+        pids = [node["pid"] for node in cluster.nodes()]
+        before = cpu_s(pids)
+        time.sleep(IDLE_S)
+        return cpu_s(pids) - before
+
+    channel = {"kind": "CONVERSATION_KIND_CHANNEL", "participants": ["host"], "roles": {"host": "ROLE_OWNER"}}
+    for number in range(viewers):
+        room = {"conversation": f"room-{number}", "permissions": {"public": True, "live": True}}
+        cluster.call("Conversations/Create", channel | room)
+    cluster.settle()
+    unwatched, stream = idle_cpu_s(), cluster.connect()
+    headers = {"authorization": f"Bearer {cluster.token('host')}", "content-type": "application/json"}
+    stream.request("POST", "/stentor.v1.Messages/Subscribe", json.dumps({"fromHead": True}), headers)
+    Thread(target=lambda: deque(stream.getresponse(), maxlen=0), daemon=True).start()
+    last = {"conversation": f"room-{viewers - 1}"}
+    until(lambda: cluster.call("Conversations/Show", last).get("viewers"), what="the count", every_s=1)
+    added_us = 1e6 * (idle_cpu_s() - unwatched) / IDLE_S / viewers
+    results.table(f"{viewers:,} watched rooms", [Row("CPU of all nodes per room and second, µs", added_us, most=100)])
+
+
 def main() -> int:
-    parts = {part.__name__: part for part in (busy, cost, applause, departures, count, crowd)}
+    parts = {part.__name__: part for part in (busy, cost, applause, departures, count, crowd, rooms)}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("part", choices=parts)
     parser.add_argument("--viewers", type=int, default=10_000)
