@@ -105,6 +105,7 @@ async fn fields_find_their_conversations_through_changes_a_restart_and_a_split()
         cluster.run_line("cluster up").well();
         let admin = way(&cluster, cluster.admin_token());
         assert_eq!(tickets(&admin, filter.clone()).await.unwrap(), open_red, "after {step}");
+        assert!(tickets(&admin, json!({ "status": "closed" })).await.unwrap().contains(&closed), "after {step}");
     }
 
     let ann = way(&cluster, cluster.token("ann", "phone"));

@@ -19,7 +19,7 @@ pub enum Class {
 
 /// The class of an event. With `without_thread_replies`, a reply that stays in its thread only changes the thread's root.
 pub fn class(event: &EventHeader, without_thread_replies: bool) -> Class {
-    use Relation::{Card, Deleted, Edit, Pinned, PollEnded, ReactionAdded, ReactionRemoved, Reply, Unpinned, Voted};
+    use Relation::{Deleted, Edit, Pinned, PollEnded, ReactionAdded, ReactionRemoved, Reply, Unpinned, Voted};
     let stays_in_thread = || {
         event.fields.get(THREAD_FIELD).is_some_and(|value| value == "only")
             || event.client_id.starts_with(THREAD_ID_PREFIX)
@@ -27,9 +27,7 @@ pub fn class(event: &EventHeader, without_thread_replies: bool) -> Class {
     match event.relation() {
         Reply if without_thread_replies && stays_in_thread() => Class::Change,
         _ if matches!(event.kind(), EventKind::Message | EventKind::Action) => Class::Message,
-        ReactionAdded | ReactionRemoved | Edit | Deleted | Pinned | Unpinned | Voted | PollEnded | Card => {
-            Class::Change
-        }
+        ReactionAdded | ReactionRemoved | Edit | Deleted | Pinned | Unpinned | Voted | PollEnded => Class::Change,
         _ => Class::Other,
     }
 }

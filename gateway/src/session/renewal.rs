@@ -11,20 +11,30 @@ use stentor_transport::token::{Caller, Claims};
 
 use crate::{core::Core, inbox::Inbox};
 
-pub(super) async fn renew(core: Arc<Core>, session: Arc<Inbox>, request: Bytes) -> response::Result {
-    match replace_caller(&core, &session, request).await {
+/// `is_limited`: a newer device of its kind can displace this one.
+pub(super) async fn renew(core: Arc<Core>, session: Arc<Inbox>, request: Bytes, is_limited: bool) -> response::Result {
+    match replace_caller(&core, &session, request, is_limited).await {
         Ok(expires_ms) => response::Result::Rpc(RenewTokenResponse { expires_ms }.encode_to_vec().into()),
         Err(refusal) => response::Result::Refusal(refusal),
     }
 }
 
-async fn replace_caller(core: &Arc<Core>, session: &Arc<Inbox>, request: Bytes) -> Result<u64, Refusal> {
+async fn replace_caller(
+    core: &Arc<Core>,
+    session: &Arc<Inbox>,
+    request: Bytes,
+    is_limited: bool,
+) -> Result<u64, Refusal> {
     let request = RenewTokenRequest::decode(request).map_err(|error| Reason::Malformed.with(error.to_string()))?;
     let old = session.caller().ok_or(Reason::Internal)?;
     let mut new = core.authenticate(&request.token).await?;
     new.name_device("device", old.device.as_ref().map_or(&[], |device| device.as_str().as_bytes()))?;
     if !has_same_rights(&old, &new) {
         return Err(Reason::PermissionDenied.with("the token must have the session's app, user, device and rights"));
+    }
+    // Without `iat`, the user's shard knows a displaced device's token only from its hello.
+    if is_limited && new.issued_ms() == 0 {
+        return Err(Reason::PermissionDenied.with("the token needs `iat`, since the app limits the devices per kind"));
     }
     let expires_ms = new.expires_s.saturating_mul(1_000);
     session.set_caller(new);

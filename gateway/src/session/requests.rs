@@ -74,12 +74,6 @@ impl Session {
         if let Some(v1::request::Call::WatchPresence(watched)) = call {
             return self.watch_presence(id, watched);
         }
-        if let Some(v1::request::Call::Rpc(rpc)) = &call
-            && rpc.method == RenewToken::PATH
-        {
-            let renewal = renewal::renew(self.core.clone(), self.inbox.clone(), rpc.request.clone());
-            return self.calls.push(Box::pin(async move { (id, renewal.await, None) }));
-        }
         if matches!(call, Some(v1::request::Call::SetView(_)))
             || matches!(&call, Some(v1::request::Call::Rpc(rpc)) if rpc.method == SetView::PATH)
         {
@@ -105,6 +99,13 @@ impl Session {
                 self.respond(id, response::Result::Refusal(refusal));
             }
             return;
+        }
+        if let Some(v1::request::Call::Rpc(rpc)) = &call
+            && rpc.method == RenewToken::PATH
+        {
+            let renewal =
+                renewal::renew(self.core.clone(), self.inbox.clone(), rpc.request.clone(), self.sign_in.is_some());
+            return self.calls.push(Box::pin(async move { (id, renewal.await, None) }));
         }
         let joins = Joined::asked_in(call.as_ref());
         self.calls.push(Box::pin(async move {

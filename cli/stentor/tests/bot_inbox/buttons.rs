@@ -126,6 +126,8 @@ pub(super) async fn an_answer_grows_in_parts_and_a_late_reader_catches_up(scene:
     assert_eq!(own.refusal("Bots/AppendText", part(70_000, "x")).await, "BODY_TOO_LARGE");
     let read = json!({ "user": "writer", "stream": "s", "offset": 2 });
     assert_eq!(ann.call("Bots/GetText", read.clone()).await, json!({ "text": "ce upon da", "length": 12 }));
+    ann.call("Conversations/AddParticipant", json!({ "user": "fay" })).await;
+    assert_eq!(scene.user("fay", "story").call("Bots/GetText", read.clone()).await, json!({}));
     ann.call("Conversations/RemoveParticipant", json!({ "user": "eve" })).await;
     assert_eq!(scene.user("eve", "story").refusal("Bots/GetText", read).await, "NOT_A_PARTICIPANT");
     ann.call("Conversations/Restrict", json!({ "user": "writer", "restriction": "RESTRICTION_MUTE" })).await;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use stentor_proto::{reason::Reason, v1::Refusal};
+use stentor_proto::{ids::Seq, reason::Reason, v1::Refusal};
 
 /// The content type of a part's signal.
 pub const PART_TYPE: &str = "text/vnd.stentor.part";
@@ -34,6 +34,8 @@ struct App {
 #[derive(Debug, Default)]
 struct Answer {
     text: String,
+    /// The conversation's last seq at the first part.
+    head: Seq,
     appended_ms: u64,
 }
 
@@ -53,19 +55,24 @@ pub fn signal_body(stream: &str, offset: u32, part: &str) -> String {
     format!("{offset} {stream}\n{part}")
 }
 
+/// A part of an answer.
+#[derive(Debug, Clone, Copy)]
+pub struct Part<'a> {
+    /// The bytes before it.
+    pub offset: usize,
+    /// Its text.
+    pub text: &'a str,
+    /// The conversation's last seq.
+    pub head: Seq,
+}
+
 impl Answers {
-    /// Replaces what follows `offset` with a part, unless that leaves a gap. Returns the length of the answer.
+    /// Replaces what follows its offset with a part, unless that leaves a gap. Returns the length of the answer.
     ///
     /// # Errors
     /// `MALFORMED` for an offset inside a character, and `OVERLOADED`.
-    pub fn append(
-        &mut self,
-        app: &str,
-        key: Key,
-        (offset, part): (usize, &str),
-        now_ms: u64,
-    ) -> Result<usize, Refusal> {
-        let app = self.0.entry(app.into()).or_default();
+    pub fn append(&mut self, app: &str, key: Key, part: Part<'_>, now_ms: u64) -> Result<usize, Refusal> {
+        let (app, offset) = (self.0.entry(app.into()).or_default(), part.offset);
         let held = app.answers.get(&key);
         let text = held.filter(|it| it.is_current(now_ms)).map_or("", |it| &it.text);
         if offset > text.len() {
@@ -74,21 +81,32 @@ impl Answers {
         if !text.is_char_boundary(offset) {
             return Err(Reason::Malformed.invalid("offset", offset, "the start of a character"));
         }
-        let bytes = app.bytes - held.map_or(0, Answer::bytes) + ENTRY_BYTES + offset + part.len();
+        let bytes = app.bytes - held.map_or(0, Answer::bytes) + ENTRY_BYTES + offset + part.text.len();
         if bytes > APP_BYTES {
             return Err(Reason::Overloaded.with("the app has too many unfinished answers"));
         }
         let answer = app.answers.entry(key).or_default();
         answer.text.truncate(offset);
-        answer.text.push_str(part);
+        answer.text.push_str(part.text);
+        answer.text.shrink_to(2 * answer.text.len());
         (answer.appended_ms, app.bytes) = (now_ms, bytes);
+        if offset == 0 {
+            answer.head = part.head;
+        }
         Ok(answer.text.len())
     }
 
     /// The text from the first character at or after `offset`, as far as one response holds it, and the answer's length.
-    pub fn read(&self, app: &str, key: &Key, offset: usize, now_ms: u64) -> (&str, usize) {
+    /// A reader gets nothing of an answer that began after an event which `sees` denies.
+    pub fn read(
+        &self,
+        (app, key): (&str, &Key),
+        offset: usize,
+        sees: impl Fn(Seq) -> bool,
+        now_ms: u64,
+    ) -> (&str, usize) {
         let answer = self.0.get(app).and_then(|app| app.answers.get(key));
-        let text = answer.filter(|it| it.is_current(now_ms)).map_or("", |it| &it.text);
+        let text = answer.filter(|it| it.is_current(now_ms) && sees(it.head)).map_or("", |it| &it.text);
         let rest = (offset..text.len()).find_map(|start| text.get(start..)).unwrap_or_default();
         (crate::text::prefix(rest, READ_BYTES), text.len())
     }
@@ -111,24 +129,28 @@ mod tests {
         ["tea".into(), "bot".into(), stream.to_string()]
     }
 
+    fn part(offset: usize, text: &str) -> Part<'_> {
+        Part { offset, text, head: Seq(1) }
+    }
+
     #[test]
     fn parts_are_joined_without_gaps_and_a_retry_adds_nothing() {
         let mut answers = Answers::default();
-        let mut append = |offset, part| answers.append("app", key("a"), (offset, part), 0).map_err(|it| it.reason);
+        let mut append = |offset, text| answers.append("app", key("a"), part(offset, text), 0).map_err(|it| it.reason);
         assert_eq!([append(3, "x"), append(0, "grü"), append(0, "grü"), append(9, "x")], [0, 4, 4, 4].map(Ok));
         assert_eq!([append(3, "x"), append(4, "ße")], [Err("MALFORMED".into()), Ok(7)]);
-        let read = |app, offset, now_ms| answers.read(app, &key("a"), offset, now_ms);
+        let read = |app, offset, now_ms| answers.read((app, &key("a")), offset, |_| true, now_ms);
         assert_eq!([0, 3, 99].map(|offset| read("app", offset, 0)), [("grüße", 7), ("ße", 7), ("", 7)]);
         assert_eq!([read("other", 0, 0), read("app", 0, EXPIRY_MS)], [("", 0); 2]);
-        assert_eq!(answers.append("app", key("a"), (7, "!"), EXPIRY_MS), Ok(0));
+        assert_eq!(answers.append("app", key("a"), part(7, "!"), EXPIRY_MS), Ok(0));
     }
 
     #[test]
     fn an_app_that_fills_its_memory_stops_no_other_and_recovers() {
-        let (mut answers, part) = (Answers::default(), "é".repeat(PART_BYTES / 2));
-        let fitting = (0..10_000).take_while(|n| answers.append("app", key(n), (0, &part), 0).is_ok()).count();
+        let (mut answers, text) = (Answers::default(), "é".repeat(PART_BYTES / 2));
+        let fitting = (0..10_000).take_while(|n| answers.append("app", key(n), part(0, &text), 0).is_ok()).count();
         assert_eq!(fitting, APP_BYTES / (ENTRY_BYTES + PART_BYTES));
-        assert!(answers.append("other", key(0), (0, &part), 0).is_ok());
+        assert!(answers.append("other", key(0), part(0, &text), 0).is_ok());
         answers.expire(EXPIRY_MS);
         assert!(answers.0.is_empty());
     }
