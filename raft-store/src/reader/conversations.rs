@@ -63,8 +63,8 @@ impl ShardReader {
         self.ids(|id| keys::public(app.as_bytes(), id.as_bytes()), prefix, after, limit).await
     }
 
-    /// As [`Self::conversations`], for those that have all of these custom fields. It reads a page of each field's entries in
-    /// turn, and skips to the first id that all can have, so the rarest value bounds its cost.
+    /// As [`Self::conversations`], for those that have all of these custom fields. It reads a page of each field's entries at
+    /// a time, and follows the one that reaches furthest, so the rarest value bounds its cost.
     pub async fn conversations_with(
         &self,
         app: &str,
@@ -82,17 +82,15 @@ impl ShardReader {
                 let (id_at, entries) = (entry(&[]).len(), self.index_entries(range, FIELD_PAGE).await?);
                 pages.push(entries.into_iter().map(|mut entry| entry.split_off(id_at)).collect::<Vec<_>>());
             }
-            let is_in_all = |id: &&Vec<u8>| pages.iter().all(|page| page.binary_search(id).is_ok());
-            let common = pages.iter().take(1).flatten().filter(is_in_all);
-            let ids = common.map(|id| ConversationId::new(id).map_err(|_| bad_entry(id))).collect::<Result<_, _>>()?;
-            found.extend(self.having(app, fields, ids).await?);
-            let Some(settled) = pages.iter().filter_map(|page| page.get(FIELD_PAGE - 1)).min() else { break };
-            let next = |page: &Vec<Vec<u8>>| match page.iter().find(|id| *id > settled) {
-                None if page.len() == FIELD_PAGE => Some(successor(settled)),
-                id => id.cloned(),
-            };
-            let Some(next) = pages.iter().map(next).collect::<Option<Vec<_>>>() else { break };
-            from = next.into_iter().max().unwrap_or_default();
+            // A page that is not full reaches to the end.
+            let last = |page: &Vec<Vec<u8>>| page.get(FIELD_PAGE - 1).cloned();
+            let Some(rarest) = pages.iter().max_by_key(|page| (page.len() < FIELD_PAGE, last(page))) else { break };
+            let lacks = |page: &Vec<Vec<u8>>, id: &Vec<u8>| page.binary_search(id).is_err_and(|at| at < FIELD_PAGE);
+            let candidates = rarest.iter().filter(|id| !pages.iter().any(|page| lacks(page, id)));
+            let ids = candidates.map(|id| ConversationId::new(id).map_err(|_| bad_entry(id)));
+            found.extend(self.having(app, fields, ids.collect::<Result<_, _>>()?).await?);
+            let Some(end) = last(rarest) else { break };
+            from = successor(&end);
         }
         found.truncate(limit);
         Ok(found)
