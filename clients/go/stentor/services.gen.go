@@ -220,6 +220,22 @@ func (s ConversationsService) ListBansAll(ctx context.Context, request *stentorv
 	return items(s.ListBansPages(ctx, request), (*stentorv1.ListBansResponse).GetBans)
 }
 
+// ListMutes calls Conversations/ListMutes. Lists the muted users, with the viewers of a live room. Allowed for admins
+// and owners (PERMISSION_DENIED).
+func (s ConversationsService) ListMutes(ctx context.Context, request *stentorv1.ListMutesRequest) (*stentorv1.ListMutesResponse, error) {
+	return call(ctx, s.client, "/stentor.v1.Conversations/ListMutes", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListMutesResponse))
+}
+
+// ListMutesPages yields each response of ListMutes, up to the last page.
+func (s ConversationsService) ListMutesPages(ctx context.Context, request *stentorv1.ListMutesRequest) iter.Seq2[*stentorv1.ListMutesResponse, error] {
+	return pages(ctx, s.ListMutes, request)
+}
+
+// ListMutesAll yields the `mutes` of all pages of ListMutes.
+func (s ConversationsService) ListMutesAll(ctx context.Context, request *stentorv1.ListMutesRequest) iter.Seq2[*stentorv1.Mute, error] {
+	return items(s.ListMutesPages(ctx, request), (*stentorv1.ListMutesResponse).GetMutes)
+}
+
 // CreateLink calls Conversations/CreateLink. Creates a join link. Creating, listing and revoking links need the invite
 // permission (PERMISSION_DENIED). TOO_MANY_LINKS above 100.
 func (s ConversationsService) CreateLink(ctx context.Context, request *stentorv1.CreateLinkRequest) (*stentorv1.CreateLinkResponse, error) {
@@ -530,6 +546,13 @@ func (s UsersService) GetProfiles(ctx context.Context, request *stentorv1.GetPro
 // with NOT_BUILT below apply level 5.
 func (s UsersService) WatchProfiles(ctx context.Context, request *stentorv1.WatchProfilesRequest) (*stentorv1.WatchProfilesResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Users/WatchProfiles", stentorv1.Retry_RETRY_READ, request, new(stentorv1.WatchProfilesResponse))
+}
+
+// RenewToken calls Users/RenewToken. Replaces the token of a device's connection, so that the session outlives the old
+// one. Needs that connection (MALFORMED). Refused as a Hello with this token would be, and with PERMISSION_DENIED if it
+// has another app, user, device, kind of device or other rights. The session then continues with its old token.
+func (s UsersService) RenewToken(ctx context.Context, request *stentorv1.RenewTokenRequest) (*stentorv1.RenewTokenResponse, error) {
+	return call(ctx, s.client, "/stentor.v1.Users/RenewToken", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.RenewTokenResponse))
 }
 
 // Search calls Users/Search. Searches the directory: finds users of the caller's app by name or id. The directory has
@@ -1653,6 +1676,20 @@ func (s BotsService) Answer(ctx context.Context, request *stentorv1.BotAnswerReq
 // it. Connected devices get a signal of type application/vnd.stentor.stream+json with the body {"stream":…, "text":…}.
 func (s BotsService) StreamText(ctx context.Context, request *stentorv1.StreamTextRequest) (*stentorv1.StreamTextResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Bots/StreamText", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.StreamTextResponse))
+}
+
+// AppendText calls Bots/AppendText. Adds a part to an answer that grows. It ends as in StreamText. Connected devices
+// get a signal of type text/vnd.stentor.part. Its body is the offset in decimal digits, a space, the stream's id, a
+// line feed, and the text. The conversation's leader holds the answer in memory until 30 s after its last part. Refused
+// with BODY_TOO_LARGE if the part exceeds 16,000 bytes or the answer the size of a message, with OVERLOADED if the
+// app's answers fill their memory, and with NOT_BUILT below apply level 6.
+func (s BotsService) AppendText(ctx context.Context, request *stentorv1.AppendTextRequest) (*stentorv1.AppendTextResponse, error) {
+	return call(ctx, s.client, "/stentor.v1.Bots/AppendText", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.AppendTextResponse))
+}
+
+// GetText calls Bots/GetText. Returns an answer of AppendText so far, to a participant who has missed parts.
+func (s BotsService) GetText(ctx context.Context, request *stentorv1.GetTextRequest) (*stentorv1.GetTextResponse, error) {
+	return call(ctx, s.client, "/stentor.v1.Bots/GetText", stentorv1.Retry_RETRY_READ, request, new(stentorv1.GetTextResponse))
 }
 
 // ResolveNumber calls Bots/ResolveNumber. Returns the conversation or the user that a number stands for. Telegram's Bot

@@ -2547,11 +2547,15 @@ func (x *PreviewResponse) GetLeaders() []*Move {
 }
 
 type FindConversationsRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Prefix        string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`                                    // conversation id prefix
-	After         string                 `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`                                      // `next` of the previous page
-	Limit         uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`                                     // at most 100; 0 means 100
-	AllowPartial  bool                   `protobuf:"varint,670,opt,name=allow_partial,json=allowPartial,proto3" json:"allow_partial,omitempty"` // skip unavailable shards instead of failing, and set `partial`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Prefix string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"` // conversation id prefix
+	// Only those whose details have all of these custom fields with exactly these values; at most 8 (MALFORMED). An index
+	// finds them. Refused with NOT_BUILT below apply level 6.
+	Fields        map[string]string `protobuf:"bytes,730,rep,name=fields,proto3" json:"fields,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	WithFields    bool              `protobuf:"varint,731,opt,name=with_fields,json=withFields,proto3" json:"with_fields,omitempty"`       // the details also have their custom fields
+	After         string            `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`                                      // `next` of the previous page
+	Limit         uint32            `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`                                     // at most 100; 0 means 100
+	AllowPartial  bool              `protobuf:"varint,670,opt,name=allow_partial,json=allowPartial,proto3" json:"allow_partial,omitempty"` // skip unavailable shards instead of failing, and set `partial`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2591,6 +2595,20 @@ func (x *FindConversationsRequest) GetPrefix() string {
 		return x.Prefix
 	}
 	return ""
+}
+
+func (x *FindConversationsRequest) GetFields() map[string]string {
+	if x != nil {
+		return x.Fields
+	}
+	return nil
+}
+
+func (x *FindConversationsRequest) GetWithFields() bool {
+	if x != nil {
+		return x.WithFields
+	}
+	return false
 }
 
 func (x *FindConversationsRequest) GetAfter() string {
@@ -11078,13 +11096,14 @@ func (x *PinnedMessage) GetHidden() bool {
 // ids or is combined with a filter.
 type InboxRequest struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
-	Requests   bool                   `protobuf:"varint,130,opt,name=requests,proto3" json:"requests,omitempty"`     // list the message requests that are not declined, instead of the inbox
-	After      string                 `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`              // `next` of the previous page; empty for the first page
-	Limit      uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`             // at most 100; 0 means 50
-	Archived   bool                   `protobuf:"varint,3,opt,name=archived,proto3" json:"archived,omitempty"`       // list the archived conversations instead of the others
-	Unread     bool                   `protobuf:"varint,280,opt,name=unread,proto3" json:"unread,omitempty"`         // only those with unread messages or an unread mark
-	Favourites bool                   `protobuf:"varint,281,opt,name=favourites,proto3" json:"favourites,omitempty"` // only favourites
-	Spaces     bool                   `protobuf:"varint,283,opt,name=spaces,proto3" json:"spaces,omitempty"`         // only spaces
+	Requests   bool                   `protobuf:"varint,130,opt,name=requests,proto3" json:"requests,omitempty"`                       // list the message requests that are not declined, instead of the inbox
+	After      string                 `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`                                // `next` of the previous page; empty for the first page
+	Limit      uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`                               // at most 100; 0 means 50
+	Archived   bool                   `protobuf:"varint,3,opt,name=archived,proto3" json:"archived,omitempty"`                         // list the archived conversations instead of the others
+	Unread     bool                   `protobuf:"varint,280,opt,name=unread,proto3" json:"unread,omitempty"`                           // only those with unread messages or an unread mark
+	Favourites bool                   `protobuf:"varint,281,opt,name=favourites,proto3" json:"favourites,omitempty"`                   // only favourites
+	Spaces     bool                   `protobuf:"varint,283,opt,name=spaces,proto3" json:"spaces,omitempty"`                           // only spaces
+	WithFields bool                   `protobuf:"varint,730,opt,name=with_fields,json=withFields,proto3" json:"with_fields,omitempty"` // the details also have their custom fields
 	// Only these, also if they are archived, hidden or requests; those that the caller is not in are left out. The
 	// response has no total.
 	Conversations []string `protobuf:"bytes,282,rep,name=conversations,proto3" json:"conversations,omitempty"`
@@ -11170,6 +11189,13 @@ func (x *InboxRequest) GetFavourites() bool {
 func (x *InboxRequest) GetSpaces() bool {
 	if x != nil {
 		return x.Spaces
+	}
+	return false
+}
+
+func (x *InboxRequest) GetWithFields() bool {
+	if x != nil {
+		return x.WithFields
 	}
 	return false
 }
@@ -12791,6 +12817,96 @@ func (x *WatchProfilesResponse) GetPartial() bool {
 	return false
 }
 
+// Refused as a Hello with this token would be, and with PERMISSION_DENIED if it has another app, user, device, kind of device
+// or other rights. The session then continues with its old token.
+type RenewTokenRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenewTokenRequest) Reset() {
+	*x = RenewTokenRequest{}
+	mi := &file_stentor_v1_api_proto_msgTypes[187]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenewTokenRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenewTokenRequest) ProtoMessage() {}
+
+func (x *RenewTokenRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[187]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenewTokenRequest.ProtoReflect.Descriptor instead.
+func (*RenewTokenRequest) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{187}
+}
+
+func (x *RenewTokenRequest) GetToken() string {
+	if x != nil {
+		return x.Token
+	}
+	return ""
+}
+
+type RenewTokenResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ExpiresMs     uint64                 `protobuf:"varint,1,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenewTokenResponse) Reset() {
+	*x = RenewTokenResponse{}
+	mi := &file_stentor_v1_api_proto_msgTypes[188]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenewTokenResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenewTokenResponse) ProtoMessage() {}
+
+func (x *RenewTokenResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[188]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenewTokenResponse.ProtoReflect.Descriptor instead.
+func (*RenewTokenResponse) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{188}
+}
+
+func (x *RenewTokenResponse) GetExpiresMs() uint64 {
+	if x != nil {
+		return x.ExpiresMs
+	}
+	return 0
+}
+
 // Sets the profile's `picture` to `avatar:<hash>`. Any other change of `picture` removes the image. Refused as
 // UpdateProfile is, with BAD_AVATAR, or with NOT_BUILT below apply level 5.
 type SetUserAvatarRequest struct {
@@ -12803,7 +12919,7 @@ type SetUserAvatarRequest struct {
 
 func (x *SetUserAvatarRequest) Reset() {
 	*x = SetUserAvatarRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[187]
+	mi := &file_stentor_v1_api_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12815,7 +12931,7 @@ func (x *SetUserAvatarRequest) String() string {
 func (*SetUserAvatarRequest) ProtoMessage() {}
 
 func (x *SetUserAvatarRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[187]
+	mi := &file_stentor_v1_api_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12828,7 +12944,7 @@ func (x *SetUserAvatarRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUserAvatarRequest.ProtoReflect.Descriptor instead.
 func (*SetUserAvatarRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{187}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *SetUserAvatarRequest) GetUser() string {
@@ -12857,7 +12973,7 @@ type SetConversationAvatarRequest struct {
 
 func (x *SetConversationAvatarRequest) Reset() {
 	*x = SetConversationAvatarRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[188]
+	mi := &file_stentor_v1_api_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12869,7 +12985,7 @@ func (x *SetConversationAvatarRequest) String() string {
 func (*SetConversationAvatarRequest) ProtoMessage() {}
 
 func (x *SetConversationAvatarRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[188]
+	mi := &file_stentor_v1_api_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12882,7 +12998,7 @@ func (x *SetConversationAvatarRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetConversationAvatarRequest.ProtoReflect.Descriptor instead.
 func (*SetConversationAvatarRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{188}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *SetConversationAvatarRequest) GetConversation() string {
@@ -12915,7 +13031,7 @@ type SetAvatarResponse struct {
 
 func (x *SetAvatarResponse) Reset() {
 	*x = SetAvatarResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[189]
+	mi := &file_stentor_v1_api_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12927,7 +13043,7 @@ func (x *SetAvatarResponse) String() string {
 func (*SetAvatarResponse) ProtoMessage() {}
 
 func (x *SetAvatarResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[189]
+	mi := &file_stentor_v1_api_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12940,7 +13056,7 @@ func (x *SetAvatarResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAvatarResponse.ProtoReflect.Descriptor instead.
 func (*SetAvatarResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{189}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *SetAvatarResponse) GetPicture() string {
@@ -12960,7 +13076,7 @@ type GetUserAvatarRequest struct {
 
 func (x *GetUserAvatarRequest) Reset() {
 	*x = GetUserAvatarRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[190]
+	mi := &file_stentor_v1_api_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12972,7 +13088,7 @@ func (x *GetUserAvatarRequest) String() string {
 func (*GetUserAvatarRequest) ProtoMessage() {}
 
 func (x *GetUserAvatarRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[190]
+	mi := &file_stentor_v1_api_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12985,7 +13101,7 @@ func (x *GetUserAvatarRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUserAvatarRequest.ProtoReflect.Descriptor instead.
 func (*GetUserAvatarRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{190}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *GetUserAvatarRequest) GetUser() string {
@@ -13005,7 +13121,7 @@ type GetConversationAvatarRequest struct {
 
 func (x *GetConversationAvatarRequest) Reset() {
 	*x = GetConversationAvatarRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[191]
+	mi := &file_stentor_v1_api_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13017,7 +13133,7 @@ func (x *GetConversationAvatarRequest) String() string {
 func (*GetConversationAvatarRequest) ProtoMessage() {}
 
 func (x *GetConversationAvatarRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[191]
+	mi := &file_stentor_v1_api_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13030,7 +13146,7 @@ func (x *GetConversationAvatarRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetConversationAvatarRequest.ProtoReflect.Descriptor instead.
 func (*GetConversationAvatarRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{191}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *GetConversationAvatarRequest) GetConversation() string {
@@ -13051,7 +13167,7 @@ type Avatar struct {
 
 func (x *Avatar) Reset() {
 	*x = Avatar{}
-	mi := &file_stentor_v1_api_proto_msgTypes[192]
+	mi := &file_stentor_v1_api_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13063,7 +13179,7 @@ func (x *Avatar) String() string {
 func (*Avatar) ProtoMessage() {}
 
 func (x *Avatar) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[192]
+	mi := &file_stentor_v1_api_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13076,7 +13192,7 @@ func (x *Avatar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Avatar.ProtoReflect.Descriptor instead.
 func (*Avatar) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{192}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *Avatar) GetPicture() string {
@@ -13111,7 +13227,7 @@ type SignOutRequest struct {
 
 func (x *SignOutRequest) Reset() {
 	*x = SignOutRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[193]
+	mi := &file_stentor_v1_api_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13123,7 +13239,7 @@ func (x *SignOutRequest) String() string {
 func (*SignOutRequest) ProtoMessage() {}
 
 func (x *SignOutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[193]
+	mi := &file_stentor_v1_api_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13136,7 +13252,7 @@ func (x *SignOutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignOutRequest.ProtoReflect.Descriptor instead.
 func (*SignOutRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{193}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *SignOutRequest) GetToken() string {
@@ -13154,7 +13270,7 @@ type SignOutResponse struct {
 
 func (x *SignOutResponse) Reset() {
 	*x = SignOutResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[194]
+	mi := &file_stentor_v1_api_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13166,7 +13282,7 @@ func (x *SignOutResponse) String() string {
 func (*SignOutResponse) ProtoMessage() {}
 
 func (x *SignOutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[194]
+	mi := &file_stentor_v1_api_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13179,7 +13295,7 @@ func (x *SignOutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignOutResponse.ProtoReflect.Descriptor instead.
 func (*SignOutResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{194}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{196}
 }
 
 // Refused with MALFORMED (`token` is not a valid token of the caller), BAD_TIME or NOT_BUILT. A user has up to 16 codes;
@@ -13195,7 +13311,7 @@ type CreateSignInCodeRequest struct {
 
 func (x *CreateSignInCodeRequest) Reset() {
 	*x = CreateSignInCodeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[195]
+	mi := &file_stentor_v1_api_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13207,7 +13323,7 @@ func (x *CreateSignInCodeRequest) String() string {
 func (*CreateSignInCodeRequest) ProtoMessage() {}
 
 func (x *CreateSignInCodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[195]
+	mi := &file_stentor_v1_api_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13220,7 +13336,7 @@ func (x *CreateSignInCodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSignInCodeRequest.ProtoReflect.Descriptor instead.
 func (*CreateSignInCodeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{195}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *CreateSignInCodeRequest) GetToken() string {
@@ -13253,7 +13369,7 @@ type CreateSignInCodeResponse struct {
 
 func (x *CreateSignInCodeResponse) Reset() {
 	*x = CreateSignInCodeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[196]
+	mi := &file_stentor_v1_api_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13265,7 +13381,7 @@ func (x *CreateSignInCodeResponse) String() string {
 func (*CreateSignInCodeResponse) ProtoMessage() {}
 
 func (x *CreateSignInCodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[196]
+	mi := &file_stentor_v1_api_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13278,7 +13394,7 @@ func (x *CreateSignInCodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSignInCodeResponse.ProtoReflect.Descriptor instead.
 func (*CreateSignInCodeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{196}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *CreateSignInCodeResponse) GetCode() string {
@@ -13299,7 +13415,7 @@ type RedeemSignInCodeRequest struct {
 
 func (x *RedeemSignInCodeRequest) Reset() {
 	*x = RedeemSignInCodeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[197]
+	mi := &file_stentor_v1_api_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13311,7 +13427,7 @@ func (x *RedeemSignInCodeRequest) String() string {
 func (*RedeemSignInCodeRequest) ProtoMessage() {}
 
 func (x *RedeemSignInCodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[197]
+	mi := &file_stentor_v1_api_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13324,7 +13440,7 @@ func (x *RedeemSignInCodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RedeemSignInCodeRequest.ProtoReflect.Descriptor instead.
 func (*RedeemSignInCodeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{197}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *RedeemSignInCodeRequest) GetCode() string {
@@ -13350,7 +13466,7 @@ type RedeemSignInCodeResponse struct {
 
 func (x *RedeemSignInCodeResponse) Reset() {
 	*x = RedeemSignInCodeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[198]
+	mi := &file_stentor_v1_api_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13362,7 +13478,7 @@ func (x *RedeemSignInCodeResponse) String() string {
 func (*RedeemSignInCodeResponse) ProtoMessage() {}
 
 func (x *RedeemSignInCodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[198]
+	mi := &file_stentor_v1_api_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13375,7 +13491,7 @@ func (x *RedeemSignInCodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RedeemSignInCodeResponse.ProtoReflect.Descriptor instead.
 func (*RedeemSignInCodeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{198}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *RedeemSignInCodeResponse) GetToken() string {
@@ -13412,7 +13528,7 @@ type File struct {
 
 func (x *File) Reset() {
 	*x = File{}
-	mi := &file_stentor_v1_api_proto_msgTypes[199]
+	mi := &file_stentor_v1_api_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13424,7 +13540,7 @@ func (x *File) String() string {
 func (*File) ProtoMessage() {}
 
 func (x *File) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[199]
+	mi := &file_stentor_v1_api_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13437,7 +13553,7 @@ func (x *File) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use File.ProtoReflect.Descriptor instead.
 func (*File) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{199}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *File) GetId() string {
@@ -13572,7 +13688,7 @@ type FileKey struct {
 
 func (x *FileKey) Reset() {
 	*x = FileKey{}
-	mi := &file_stentor_v1_api_proto_msgTypes[200]
+	mi := &file_stentor_v1_api_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13584,7 +13700,7 @@ func (x *FileKey) String() string {
 func (*FileKey) ProtoMessage() {}
 
 func (x *FileKey) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[200]
+	mi := &file_stentor_v1_api_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13597,7 +13713,7 @@ func (x *FileKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileKey.ProtoReflect.Descriptor instead.
 func (*FileKey) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{200}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *FileKey) GetSecret() []byte {
@@ -13639,7 +13755,7 @@ type GetFilesRequest struct {
 
 func (x *GetFilesRequest) Reset() {
 	*x = GetFilesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[201]
+	mi := &file_stentor_v1_api_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13651,7 +13767,7 @@ func (x *GetFilesRequest) String() string {
 func (*GetFilesRequest) ProtoMessage() {}
 
 func (x *GetFilesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[201]
+	mi := &file_stentor_v1_api_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13664,7 +13780,7 @@ func (x *GetFilesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFilesRequest.ProtoReflect.Descriptor instead.
 func (*GetFilesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{201}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *GetFilesRequest) GetConversation() string {
@@ -13697,7 +13813,7 @@ type GetFilesResponse struct {
 
 func (x *GetFilesResponse) Reset() {
 	*x = GetFilesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[202]
+	mi := &file_stentor_v1_api_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13709,7 +13825,7 @@ func (x *GetFilesResponse) String() string {
 func (*GetFilesResponse) ProtoMessage() {}
 
 func (x *GetFilesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[202]
+	mi := &file_stentor_v1_api_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13722,7 +13838,7 @@ func (x *GetFilesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFilesResponse.ProtoReflect.Descriptor instead.
 func (*GetFilesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{202}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *GetFilesResponse) GetFiles() []*File {
@@ -13744,7 +13860,7 @@ type ListFilesRequest struct {
 
 func (x *ListFilesRequest) Reset() {
 	*x = ListFilesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[203]
+	mi := &file_stentor_v1_api_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13756,7 +13872,7 @@ func (x *ListFilesRequest) String() string {
 func (*ListFilesRequest) ProtoMessage() {}
 
 func (x *ListFilesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[203]
+	mi := &file_stentor_v1_api_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13769,7 +13885,7 @@ func (x *ListFilesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFilesRequest.ProtoReflect.Descriptor instead.
 func (*ListFilesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{203}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *ListFilesRequest) GetConversation() string {
@@ -13810,7 +13926,7 @@ type ListFilesResponse struct {
 
 func (x *ListFilesResponse) Reset() {
 	*x = ListFilesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[204]
+	mi := &file_stentor_v1_api_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13822,7 +13938,7 @@ func (x *ListFilesResponse) String() string {
 func (*ListFilesResponse) ProtoMessage() {}
 
 func (x *ListFilesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[204]
+	mi := &file_stentor_v1_api_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13835,7 +13951,7 @@ func (x *ListFilesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFilesResponse.ProtoReflect.Descriptor instead.
 func (*ListFilesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{204}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *ListFilesResponse) GetFiles() []*File {
@@ -13865,7 +13981,7 @@ type CopyFileRequest struct {
 
 func (x *CopyFileRequest) Reset() {
 	*x = CopyFileRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[205]
+	mi := &file_stentor_v1_api_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13877,7 +13993,7 @@ func (x *CopyFileRequest) String() string {
 func (*CopyFileRequest) ProtoMessage() {}
 
 func (x *CopyFileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[205]
+	mi := &file_stentor_v1_api_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13890,7 +14006,7 @@ func (x *CopyFileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFileRequest.ProtoReflect.Descriptor instead.
 func (*CopyFileRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{205}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *CopyFileRequest) GetConversation() string {
@@ -13941,7 +14057,7 @@ type FeedEntry struct {
 
 func (x *FeedEntry) Reset() {
 	*x = FeedEntry{}
-	mi := &file_stentor_v1_api_proto_msgTypes[206]
+	mi := &file_stentor_v1_api_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13953,7 +14069,7 @@ func (x *FeedEntry) String() string {
 func (*FeedEntry) ProtoMessage() {}
 
 func (x *FeedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[206]
+	mi := &file_stentor_v1_api_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13966,7 +14082,7 @@ func (x *FeedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedEntry.ProtoReflect.Descriptor instead.
 func (*FeedEntry) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{206}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *FeedEntry) GetId() string {
@@ -14043,7 +14159,7 @@ type GroupTokenRequest struct {
 
 func (x *GroupTokenRequest) Reset() {
 	*x = GroupTokenRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[207]
+	mi := &file_stentor_v1_api_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14055,7 +14171,7 @@ func (x *GroupTokenRequest) String() string {
 func (*GroupTokenRequest) ProtoMessage() {}
 
 func (x *GroupTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[207]
+	mi := &file_stentor_v1_api_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14068,7 +14184,7 @@ func (x *GroupTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTokenRequest.ProtoReflect.Descriptor instead.
 func (*GroupTokenRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{207}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *GroupTokenRequest) GetGroup() string {
@@ -14094,7 +14210,7 @@ type GroupTokenResponse struct {
 
 func (x *GroupTokenResponse) Reset() {
 	*x = GroupTokenResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[208]
+	mi := &file_stentor_v1_api_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14106,7 +14222,7 @@ func (x *GroupTokenResponse) String() string {
 func (*GroupTokenResponse) ProtoMessage() {}
 
 func (x *GroupTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[208]
+	mi := &file_stentor_v1_api_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14119,7 +14235,7 @@ func (x *GroupTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTokenResponse.ProtoReflect.Descriptor instead.
 func (*GroupTokenResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{208}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *GroupTokenResponse) GetToken() string {
@@ -14137,7 +14253,7 @@ type ListGroupsRequest struct {
 
 func (x *ListGroupsRequest) Reset() {
 	*x = ListGroupsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[209]
+	mi := &file_stentor_v1_api_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14149,7 +14265,7 @@ func (x *ListGroupsRequest) String() string {
 func (*ListGroupsRequest) ProtoMessage() {}
 
 func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[209]
+	mi := &file_stentor_v1_api_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14162,7 +14278,7 @@ func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{209}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{211}
 }
 
 type ListGroupsResponse struct {
@@ -14177,7 +14293,7 @@ type ListGroupsResponse struct {
 
 func (x *ListGroupsResponse) Reset() {
 	*x = ListGroupsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[210]
+	mi := &file_stentor_v1_api_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14189,7 +14305,7 @@ func (x *ListGroupsResponse) String() string {
 func (*ListGroupsResponse) ProtoMessage() {}
 
 func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[210]
+	mi := &file_stentor_v1_api_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14202,7 +14318,7 @@ func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{210}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *ListGroupsResponse) GetGroups() []*ConsumerStatus {
@@ -14246,7 +14362,7 @@ type ConsumerStatus struct {
 
 func (x *ConsumerStatus) Reset() {
 	*x = ConsumerStatus{}
-	mi := &file_stentor_v1_api_proto_msgTypes[211]
+	mi := &file_stentor_v1_api_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14258,7 +14374,7 @@ func (x *ConsumerStatus) String() string {
 func (*ConsumerStatus) ProtoMessage() {}
 
 func (x *ConsumerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[211]
+	mi := &file_stentor_v1_api_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14271,7 +14387,7 @@ func (x *ConsumerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerStatus.ProtoReflect.Descriptor instead.
 func (*ConsumerStatus) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{211}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *ConsumerStatus) GetName() string {
@@ -14320,7 +14436,7 @@ type ResetGroupRequest struct {
 
 func (x *ResetGroupRequest) Reset() {
 	*x = ResetGroupRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[212]
+	mi := &file_stentor_v1_api_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14332,7 +14448,7 @@ func (x *ResetGroupRequest) String() string {
 func (*ResetGroupRequest) ProtoMessage() {}
 
 func (x *ResetGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[212]
+	mi := &file_stentor_v1_api_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14345,7 +14461,7 @@ func (x *ResetGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetGroupRequest.ProtoReflect.Descriptor instead.
 func (*ResetGroupRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{212}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *ResetGroupRequest) GetGroup() string {
@@ -14370,7 +14486,7 @@ type ResetGroupResponse struct {
 
 func (x *ResetGroupResponse) Reset() {
 	*x = ResetGroupResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[213]
+	mi := &file_stentor_v1_api_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14382,7 +14498,7 @@ func (x *ResetGroupResponse) String() string {
 func (*ResetGroupResponse) ProtoMessage() {}
 
 func (x *ResetGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[213]
+	mi := &file_stentor_v1_api_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14395,7 +14511,7 @@ func (x *ResetGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetGroupResponse.ProtoReflect.Descriptor instead.
 func (*ResetGroupResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{213}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{215}
 }
 
 type DeleteGroupRequest struct {
@@ -14407,7 +14523,7 @@ type DeleteGroupRequest struct {
 
 func (x *DeleteGroupRequest) Reset() {
 	*x = DeleteGroupRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[214]
+	mi := &file_stentor_v1_api_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14419,7 +14535,7 @@ func (x *DeleteGroupRequest) String() string {
 func (*DeleteGroupRequest) ProtoMessage() {}
 
 func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[214]
+	mi := &file_stentor_v1_api_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14432,7 +14548,7 @@ func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGroupRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{214}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *DeleteGroupRequest) GetGroup() string {
@@ -14451,7 +14567,7 @@ type DeleteGroupResponse struct {
 
 func (x *DeleteGroupResponse) Reset() {
 	*x = DeleteGroupResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[215]
+	mi := &file_stentor_v1_api_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14463,7 +14579,7 @@ func (x *DeleteGroupResponse) String() string {
 func (*DeleteGroupResponse) ProtoMessage() {}
 
 func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[215]
+	mi := &file_stentor_v1_api_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14476,7 +14592,7 @@ func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{215}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *DeleteGroupResponse) GetExisted() bool {
@@ -14504,7 +14620,7 @@ type PullRequest struct {
 
 func (x *PullRequest) Reset() {
 	*x = PullRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[216]
+	mi := &file_stentor_v1_api_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14516,7 +14632,7 @@ func (x *PullRequest) String() string {
 func (*PullRequest) ProtoMessage() {}
 
 func (x *PullRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[216]
+	mi := &file_stentor_v1_api_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14529,7 +14645,7 @@ func (x *PullRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullRequest.ProtoReflect.Descriptor instead.
 func (*PullRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{216}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *PullRequest) GetGroup() string {
@@ -14600,7 +14716,7 @@ type PullResponse struct {
 
 func (x *PullResponse) Reset() {
 	*x = PullResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[217]
+	mi := &file_stentor_v1_api_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14612,7 +14728,7 @@ func (x *PullResponse) String() string {
 func (*PullResponse) ProtoMessage() {}
 
 func (x *PullResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[217]
+	mi := &file_stentor_v1_api_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14625,7 +14741,7 @@ func (x *PullResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullResponse.ProtoReflect.Descriptor instead.
 func (*PullResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{217}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *PullResponse) GetEntries() []*FeedEntry {
@@ -14667,7 +14783,7 @@ type AckRequest struct {
 
 func (x *AckRequest) Reset() {
 	*x = AckRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[218]
+	mi := &file_stentor_v1_api_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14679,7 +14795,7 @@ func (x *AckRequest) String() string {
 func (*AckRequest) ProtoMessage() {}
 
 func (x *AckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[218]
+	mi := &file_stentor_v1_api_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14692,7 +14808,7 @@ func (x *AckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AckRequest.ProtoReflect.Descriptor instead.
 func (*AckRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{218}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *AckRequest) GetGroup() string {
@@ -14717,7 +14833,7 @@ type AckResponse struct {
 
 func (x *AckResponse) Reset() {
 	*x = AckResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[219]
+	mi := &file_stentor_v1_api_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14729,7 +14845,7 @@ func (x *AckResponse) String() string {
 func (*AckResponse) ProtoMessage() {}
 
 func (x *AckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[219]
+	mi := &file_stentor_v1_api_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14742,7 +14858,7 @@ func (x *AckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AckResponse.ProtoReflect.Descriptor instead.
 func (*AckResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{219}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{221}
 }
 
 // Selects entries of the feed. An entry must pass all three conditions.
@@ -14758,7 +14874,7 @@ type DeliveryFilter struct {
 
 func (x *DeliveryFilter) Reset() {
 	*x = DeliveryFilter{}
-	mi := &file_stentor_v1_api_proto_msgTypes[220]
+	mi := &file_stentor_v1_api_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14770,7 +14886,7 @@ func (x *DeliveryFilter) String() string {
 func (*DeliveryFilter) ProtoMessage() {}
 
 func (x *DeliveryFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[220]
+	mi := &file_stentor_v1_api_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14783,7 +14899,7 @@ func (x *DeliveryFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliveryFilter.ProtoReflect.Descriptor instead.
 func (*DeliveryFilter) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{220}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *DeliveryFilter) GetTypes() []string {
@@ -14825,7 +14941,7 @@ type WebhookSettings struct {
 
 func (x *WebhookSettings) Reset() {
 	*x = WebhookSettings{}
-	mi := &file_stentor_v1_api_proto_msgTypes[221]
+	mi := &file_stentor_v1_api_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14837,7 +14953,7 @@ func (x *WebhookSettings) String() string {
 func (*WebhookSettings) ProtoMessage() {}
 
 func (x *WebhookSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[221]
+	mi := &file_stentor_v1_api_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14850,7 +14966,7 @@ func (x *WebhookSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookSettings.ProtoReflect.Descriptor instead.
 func (*WebhookSettings) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{221}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *WebhookSettings) GetUrl() string {
@@ -14930,7 +15046,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_stentor_v1_api_proto_msgTypes[222]
+	mi := &file_stentor_v1_api_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14942,7 +15058,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[222]
+	mi := &file_stentor_v1_api_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14955,7 +15071,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{222}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *Webhook) GetId() string {
@@ -15020,7 +15136,7 @@ type DeliveryStatus struct {
 
 func (x *DeliveryStatus) Reset() {
 	*x = DeliveryStatus{}
-	mi := &file_stentor_v1_api_proto_msgTypes[223]
+	mi := &file_stentor_v1_api_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15032,7 +15148,7 @@ func (x *DeliveryStatus) String() string {
 func (*DeliveryStatus) ProtoMessage() {}
 
 func (x *DeliveryStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[223]
+	mi := &file_stentor_v1_api_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15045,7 +15161,7 @@ func (x *DeliveryStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliveryStatus.ProtoReflect.Descriptor instead.
 func (*DeliveryStatus) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{223}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *DeliveryStatus) GetUnreadEntries() uint64 {
@@ -15136,7 +15252,7 @@ type CreateWebhookRequest struct {
 
 func (x *CreateWebhookRequest) Reset() {
 	*x = CreateWebhookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[224]
+	mi := &file_stentor_v1_api_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15148,7 +15264,7 @@ func (x *CreateWebhookRequest) String() string {
 func (*CreateWebhookRequest) ProtoMessage() {}
 
 func (x *CreateWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[224]
+	mi := &file_stentor_v1_api_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15161,7 +15277,7 @@ func (x *CreateWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateWebhookRequest.ProtoReflect.Descriptor instead.
 func (*CreateWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{224}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *CreateWebhookRequest) GetSettings() *WebhookSettings {
@@ -15188,7 +15304,7 @@ type WebhookWithSecret struct {
 
 func (x *WebhookWithSecret) Reset() {
 	*x = WebhookWithSecret{}
-	mi := &file_stentor_v1_api_proto_msgTypes[225]
+	mi := &file_stentor_v1_api_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15200,7 +15316,7 @@ func (x *WebhookWithSecret) String() string {
 func (*WebhookWithSecret) ProtoMessage() {}
 
 func (x *WebhookWithSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[225]
+	mi := &file_stentor_v1_api_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15213,7 +15329,7 @@ func (x *WebhookWithSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookWithSecret.ProtoReflect.Descriptor instead.
 func (*WebhookWithSecret) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{225}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *WebhookWithSecret) GetWebhook() *Webhook {
@@ -15239,7 +15355,7 @@ type ListWebhooksRequest struct {
 
 func (x *ListWebhooksRequest) Reset() {
 	*x = ListWebhooksRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[226]
+	mi := &file_stentor_v1_api_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15251,7 +15367,7 @@ func (x *ListWebhooksRequest) String() string {
 func (*ListWebhooksRequest) ProtoMessage() {}
 
 func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[226]
+	mi := &file_stentor_v1_api_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15264,7 +15380,7 @@ func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhooksRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{226}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *ListWebhooksRequest) GetWithStatus() bool {
@@ -15283,7 +15399,7 @@ type ListWebhooksResponse struct {
 
 func (x *ListWebhooksResponse) Reset() {
 	*x = ListWebhooksResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[227]
+	mi := &file_stentor_v1_api_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15295,7 +15411,7 @@ func (x *ListWebhooksResponse) String() string {
 func (*ListWebhooksResponse) ProtoMessage() {}
 
 func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[227]
+	mi := &file_stentor_v1_api_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15308,7 +15424,7 @@ func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhooksResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{227}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *ListWebhooksResponse) GetWebhooks() []*Webhook {
@@ -15330,7 +15446,7 @@ type UpdateWebhookRequest struct {
 
 func (x *UpdateWebhookRequest) Reset() {
 	*x = UpdateWebhookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[228]
+	mi := &file_stentor_v1_api_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15342,7 +15458,7 @@ func (x *UpdateWebhookRequest) String() string {
 func (*UpdateWebhookRequest) ProtoMessage() {}
 
 func (x *UpdateWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[228]
+	mi := &file_stentor_v1_api_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15355,7 +15471,7 @@ func (x *UpdateWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateWebhookRequest.ProtoReflect.Descriptor instead.
 func (*UpdateWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{228}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *UpdateWebhookRequest) GetWebhook() string {
@@ -15388,7 +15504,7 @@ type RemoveWebhookRequest struct {
 
 func (x *RemoveWebhookRequest) Reset() {
 	*x = RemoveWebhookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[229]
+	mi := &file_stentor_v1_api_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15400,7 +15516,7 @@ func (x *RemoveWebhookRequest) String() string {
 func (*RemoveWebhookRequest) ProtoMessage() {}
 
 func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[229]
+	mi := &file_stentor_v1_api_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15413,7 +15529,7 @@ func (x *RemoveWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookRequest.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{229}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *RemoveWebhookRequest) GetWebhook() string {
@@ -15432,7 +15548,7 @@ type RemoveWebhookResponse struct {
 
 func (x *RemoveWebhookResponse) Reset() {
 	*x = RemoveWebhookResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[230]
+	mi := &file_stentor_v1_api_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15444,7 +15560,7 @@ func (x *RemoveWebhookResponse) String() string {
 func (*RemoveWebhookResponse) ProtoMessage() {}
 
 func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[230]
+	mi := &file_stentor_v1_api_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15457,7 +15573,7 @@ func (x *RemoveWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhookResponse.ProtoReflect.Descriptor instead.
 func (*RemoveWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{230}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *RemoveWebhookResponse) GetRemoved() bool {
@@ -15478,7 +15594,7 @@ type RotateWebhookSecretRequest struct {
 
 func (x *RotateWebhookSecretRequest) Reset() {
 	*x = RotateWebhookSecretRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[231]
+	mi := &file_stentor_v1_api_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15490,7 +15606,7 @@ func (x *RotateWebhookSecretRequest) String() string {
 func (*RotateWebhookSecretRequest) ProtoMessage() {}
 
 func (x *RotateWebhookSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[231]
+	mi := &file_stentor_v1_api_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15503,7 +15619,7 @@ func (x *RotateWebhookSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateWebhookSecretRequest.ProtoReflect.Descriptor instead.
 func (*RotateWebhookSecretRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{231}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *RotateWebhookSecretRequest) GetWebhook() string {
@@ -15536,7 +15652,7 @@ type TestWebhookRequest struct {
 
 func (x *TestWebhookRequest) Reset() {
 	*x = TestWebhookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[232]
+	mi := &file_stentor_v1_api_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15548,7 +15664,7 @@ func (x *TestWebhookRequest) String() string {
 func (*TestWebhookRequest) ProtoMessage() {}
 
 func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[232]
+	mi := &file_stentor_v1_api_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15561,7 +15677,7 @@ func (x *TestWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookRequest.ProtoReflect.Descriptor instead.
 func (*TestWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{232}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *TestWebhookRequest) GetWebhook() string {
@@ -15583,7 +15699,7 @@ type TestWebhookResponse struct {
 
 func (x *TestWebhookResponse) Reset() {
 	*x = TestWebhookResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[233]
+	mi := &file_stentor_v1_api_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15595,7 +15711,7 @@ func (x *TestWebhookResponse) String() string {
 func (*TestWebhookResponse) ProtoMessage() {}
 
 func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[233]
+	mi := &file_stentor_v1_api_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15608,7 +15724,7 @@ func (x *TestWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestWebhookResponse.ProtoReflect.Descriptor instead.
 func (*TestWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{233}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *TestWebhookResponse) GetDelivered() bool {
@@ -15655,7 +15771,7 @@ type DeadLetter struct {
 
 func (x *DeadLetter) Reset() {
 	*x = DeadLetter{}
-	mi := &file_stentor_v1_api_proto_msgTypes[234]
+	mi := &file_stentor_v1_api_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15667,7 +15783,7 @@ func (x *DeadLetter) String() string {
 func (*DeadLetter) ProtoMessage() {}
 
 func (x *DeadLetter) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[234]
+	mi := &file_stentor_v1_api_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15680,7 +15796,7 @@ func (x *DeadLetter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeadLetter.ProtoReflect.Descriptor instead.
 func (*DeadLetter) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{234}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *DeadLetter) GetId() string {
@@ -15743,7 +15859,7 @@ type ListDeadLettersRequest struct {
 
 func (x *ListDeadLettersRequest) Reset() {
 	*x = ListDeadLettersRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[235]
+	mi := &file_stentor_v1_api_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15755,7 +15871,7 @@ func (x *ListDeadLettersRequest) String() string {
 func (*ListDeadLettersRequest) ProtoMessage() {}
 
 func (x *ListDeadLettersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[235]
+	mi := &file_stentor_v1_api_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15768,7 +15884,7 @@ func (x *ListDeadLettersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeadLettersRequest.ProtoReflect.Descriptor instead.
 func (*ListDeadLettersRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{235}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *ListDeadLettersRequest) GetWebhook() string {
@@ -15802,7 +15918,7 @@ type ListDeadLettersResponse struct {
 
 func (x *ListDeadLettersResponse) Reset() {
 	*x = ListDeadLettersResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[236]
+	mi := &file_stentor_v1_api_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15814,7 +15930,7 @@ func (x *ListDeadLettersResponse) String() string {
 func (*ListDeadLettersResponse) ProtoMessage() {}
 
 func (x *ListDeadLettersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[236]
+	mi := &file_stentor_v1_api_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15827,7 +15943,7 @@ func (x *ListDeadLettersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeadLettersResponse.ProtoReflect.Descriptor instead.
 func (*ListDeadLettersResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{236}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *ListDeadLettersResponse) GetDeadLetters() []*DeadLetter {
@@ -15855,7 +15971,7 @@ type ResolveDeadLettersRequest struct {
 
 func (x *ResolveDeadLettersRequest) Reset() {
 	*x = ResolveDeadLettersRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[237]
+	mi := &file_stentor_v1_api_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15867,7 +15983,7 @@ func (x *ResolveDeadLettersRequest) String() string {
 func (*ResolveDeadLettersRequest) ProtoMessage() {}
 
 func (x *ResolveDeadLettersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[237]
+	mi := &file_stentor_v1_api_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15880,7 +15996,7 @@ func (x *ResolveDeadLettersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveDeadLettersRequest.ProtoReflect.Descriptor instead.
 func (*ResolveDeadLettersRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{237}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *ResolveDeadLettersRequest) GetWebhook() string {
@@ -15913,7 +16029,7 @@ type ResolveDeadLettersResponse struct {
 
 func (x *ResolveDeadLettersResponse) Reset() {
 	*x = ResolveDeadLettersResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[238]
+	mi := &file_stentor_v1_api_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15925,7 +16041,7 @@ func (x *ResolveDeadLettersResponse) String() string {
 func (*ResolveDeadLettersResponse) ProtoMessage() {}
 
 func (x *ResolveDeadLettersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[238]
+	mi := &file_stentor_v1_api_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15938,7 +16054,7 @@ func (x *ResolveDeadLettersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveDeadLettersResponse.ProtoReflect.Descriptor instead.
 func (*ResolveDeadLettersResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{238}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *ResolveDeadLettersResponse) GetResolved() uint32 {
@@ -15968,7 +16084,7 @@ type KafkaSink struct {
 
 func (x *KafkaSink) Reset() {
 	*x = KafkaSink{}
-	mi := &file_stentor_v1_api_proto_msgTypes[239]
+	mi := &file_stentor_v1_api_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15980,7 +16096,7 @@ func (x *KafkaSink) String() string {
 func (*KafkaSink) ProtoMessage() {}
 
 func (x *KafkaSink) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[239]
+	mi := &file_stentor_v1_api_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15993,7 +16109,7 @@ func (x *KafkaSink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KafkaSink.ProtoReflect.Descriptor instead.
 func (*KafkaSink) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{239}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *KafkaSink) GetBrokers() []string {
@@ -16089,7 +16205,7 @@ type GetKafkaSinkRequest struct {
 
 func (x *GetKafkaSinkRequest) Reset() {
 	*x = GetKafkaSinkRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[240]
+	mi := &file_stentor_v1_api_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16101,7 +16217,7 @@ func (x *GetKafkaSinkRequest) String() string {
 func (*GetKafkaSinkRequest) ProtoMessage() {}
 
 func (x *GetKafkaSinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[240]
+	mi := &file_stentor_v1_api_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16114,7 +16230,7 @@ func (x *GetKafkaSinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKafkaSinkRequest.ProtoReflect.Descriptor instead.
 func (*GetKafkaSinkRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{240}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *GetKafkaSinkRequest) GetWithStatus() bool {
@@ -16134,7 +16250,7 @@ type GetKafkaSinkResponse struct {
 
 func (x *GetKafkaSinkResponse) Reset() {
 	*x = GetKafkaSinkResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[241]
+	mi := &file_stentor_v1_api_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16146,7 +16262,7 @@ func (x *GetKafkaSinkResponse) String() string {
 func (*GetKafkaSinkResponse) ProtoMessage() {}
 
 func (x *GetKafkaSinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[241]
+	mi := &file_stentor_v1_api_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16159,7 +16275,7 @@ func (x *GetKafkaSinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKafkaSinkResponse.ProtoReflect.Descriptor instead.
 func (*GetKafkaSinkResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{241}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *GetKafkaSinkResponse) GetSink() *KafkaSink {
@@ -16186,7 +16302,7 @@ type SetKafkaSinkRequest struct {
 
 func (x *SetKafkaSinkRequest) Reset() {
 	*x = SetKafkaSinkRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[242]
+	mi := &file_stentor_v1_api_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16198,7 +16314,7 @@ func (x *SetKafkaSinkRequest) String() string {
 func (*SetKafkaSinkRequest) ProtoMessage() {}
 
 func (x *SetKafkaSinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[242]
+	mi := &file_stentor_v1_api_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16211,7 +16327,7 @@ func (x *SetKafkaSinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKafkaSinkRequest.ProtoReflect.Descriptor instead.
 func (*SetKafkaSinkRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{242}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *SetKafkaSinkRequest) GetSink() *KafkaSink {
@@ -16236,7 +16352,7 @@ type SetKafkaSinkResponse struct {
 
 func (x *SetKafkaSinkResponse) Reset() {
 	*x = SetKafkaSinkResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[243]
+	mi := &file_stentor_v1_api_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16248,7 +16364,7 @@ func (x *SetKafkaSinkResponse) String() string {
 func (*SetKafkaSinkResponse) ProtoMessage() {}
 
 func (x *SetKafkaSinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[243]
+	mi := &file_stentor_v1_api_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16261,7 +16377,7 @@ func (x *SetKafkaSinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetKafkaSinkResponse.ProtoReflect.Descriptor instead.
 func (*SetKafkaSinkResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{243}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{245}
 }
 
 type PushToken struct {
@@ -16282,7 +16398,7 @@ type PushToken struct {
 
 func (x *PushToken) Reset() {
 	*x = PushToken{}
-	mi := &file_stentor_v1_api_proto_msgTypes[244]
+	mi := &file_stentor_v1_api_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16294,7 +16410,7 @@ func (x *PushToken) String() string {
 func (*PushToken) ProtoMessage() {}
 
 func (x *PushToken) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[244]
+	mi := &file_stentor_v1_api_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16307,7 +16423,7 @@ func (x *PushToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushToken.ProtoReflect.Descriptor instead.
 func (*PushToken) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{244}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *PushToken) GetProvider() PushProvider {
@@ -16393,7 +16509,7 @@ type PushPreferences struct {
 
 func (x *PushPreferences) Reset() {
 	*x = PushPreferences{}
-	mi := &file_stentor_v1_api_proto_msgTypes[245]
+	mi := &file_stentor_v1_api_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16405,7 +16521,7 @@ func (x *PushPreferences) String() string {
 func (*PushPreferences) ProtoMessage() {}
 
 func (x *PushPreferences) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[245]
+	mi := &file_stentor_v1_api_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16418,7 +16534,7 @@ func (x *PushPreferences) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushPreferences.ProtoReflect.Descriptor instead.
 func (*PushPreferences) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{245}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *PushPreferences) GetLevel() PushLevel {
@@ -16460,7 +16576,7 @@ type QuietHours struct {
 
 func (x *QuietHours) Reset() {
 	*x = QuietHours{}
-	mi := &file_stentor_v1_api_proto_msgTypes[246]
+	mi := &file_stentor_v1_api_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16472,7 +16588,7 @@ func (x *QuietHours) String() string {
 func (*QuietHours) ProtoMessage() {}
 
 func (x *QuietHours) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[246]
+	mi := &file_stentor_v1_api_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16485,7 +16601,7 @@ func (x *QuietHours) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuietHours.ProtoReflect.Descriptor instead.
 func (*QuietHours) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{246}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *QuietHours) GetStartMinute() uint32 {
@@ -16513,7 +16629,7 @@ type PushSettings struct {
 
 func (x *PushSettings) Reset() {
 	*x = PushSettings{}
-	mi := &file_stentor_v1_api_proto_msgTypes[247]
+	mi := &file_stentor_v1_api_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16525,7 +16641,7 @@ func (x *PushSettings) String() string {
 func (*PushSettings) ProtoMessage() {}
 
 func (x *PushSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[247]
+	mi := &file_stentor_v1_api_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16538,7 +16654,7 @@ func (x *PushSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushSettings.ProtoReflect.Descriptor instead.
 func (*PushSettings) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{247}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *PushSettings) GetPreferences() *PushPreferences {
@@ -16579,7 +16695,7 @@ type PushDevice struct {
 
 func (x *PushDevice) Reset() {
 	*x = PushDevice{}
-	mi := &file_stentor_v1_api_proto_msgTypes[248]
+	mi := &file_stentor_v1_api_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16591,7 +16707,7 @@ func (x *PushDevice) String() string {
 func (*PushDevice) ProtoMessage() {}
 
 func (x *PushDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[248]
+	mi := &file_stentor_v1_api_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16604,7 +16720,7 @@ func (x *PushDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushDevice.ProtoReflect.Descriptor instead.
 func (*PushDevice) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{248}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *PushDevice) GetDevice() string {
@@ -16678,7 +16794,7 @@ type GetPushKeyRequest struct {
 
 func (x *GetPushKeyRequest) Reset() {
 	*x = GetPushKeyRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[249]
+	mi := &file_stentor_v1_api_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16690,7 +16806,7 @@ func (x *GetPushKeyRequest) String() string {
 func (*GetPushKeyRequest) ProtoMessage() {}
 
 func (x *GetPushKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[249]
+	mi := &file_stentor_v1_api_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16703,7 +16819,7 @@ func (x *GetPushKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPushKeyRequest.ProtoReflect.Descriptor instead.
 func (*GetPushKeyRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{249}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{251}
 }
 
 type GetPushKeyResponse struct {
@@ -16715,7 +16831,7 @@ type GetPushKeyResponse struct {
 
 func (x *GetPushKeyResponse) Reset() {
 	*x = GetPushKeyResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[250]
+	mi := &file_stentor_v1_api_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16727,7 +16843,7 @@ func (x *GetPushKeyResponse) String() string {
 func (*GetPushKeyResponse) ProtoMessage() {}
 
 func (x *GetPushKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[250]
+	mi := &file_stentor_v1_api_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16740,7 +16856,7 @@ func (x *GetPushKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPushKeyResponse.ProtoReflect.Descriptor instead.
 func (*GetPushKeyResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{250}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *GetPushKeyResponse) GetVapidKey() string {
@@ -16765,7 +16881,7 @@ type RegisterPushRequest struct {
 
 func (x *RegisterPushRequest) Reset() {
 	*x = RegisterPushRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[251]
+	mi := &file_stentor_v1_api_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16777,7 +16893,7 @@ func (x *RegisterPushRequest) String() string {
 func (*RegisterPushRequest) ProtoMessage() {}
 
 func (x *RegisterPushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[251]
+	mi := &file_stentor_v1_api_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16790,7 +16906,7 @@ func (x *RegisterPushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterPushRequest.ProtoReflect.Descriptor instead.
 func (*RegisterPushRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{251}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *RegisterPushRequest) GetUser() string {
@@ -16838,7 +16954,7 @@ type UnregisterPushRequest struct {
 
 func (x *UnregisterPushRequest) Reset() {
 	*x = UnregisterPushRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[252]
+	mi := &file_stentor_v1_api_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16850,7 +16966,7 @@ func (x *UnregisterPushRequest) String() string {
 func (*UnregisterPushRequest) ProtoMessage() {}
 
 func (x *UnregisterPushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[252]
+	mi := &file_stentor_v1_api_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16863,7 +16979,7 @@ func (x *UnregisterPushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterPushRequest.ProtoReflect.Descriptor instead.
 func (*UnregisterPushRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{252}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *UnregisterPushRequest) GetUser() string {
@@ -16890,7 +17006,7 @@ type GetPushSettingsRequest struct {
 
 func (x *GetPushSettingsRequest) Reset() {
 	*x = GetPushSettingsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[253]
+	mi := &file_stentor_v1_api_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16902,7 +17018,7 @@ func (x *GetPushSettingsRequest) String() string {
 func (*GetPushSettingsRequest) ProtoMessage() {}
 
 func (x *GetPushSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[253]
+	mi := &file_stentor_v1_api_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16915,7 +17031,7 @@ func (x *GetPushSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPushSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetPushSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{253}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *GetPushSettingsRequest) GetUser() string {
@@ -16947,7 +17063,7 @@ type SetPushPreferencesRequest struct {
 
 func (x *SetPushPreferencesRequest) Reset() {
 	*x = SetPushPreferencesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[254]
+	mi := &file_stentor_v1_api_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16959,7 +17075,7 @@ func (x *SetPushPreferencesRequest) String() string {
 func (*SetPushPreferencesRequest) ProtoMessage() {}
 
 func (x *SetPushPreferencesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[254]
+	mi := &file_stentor_v1_api_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16972,7 +17088,7 @@ func (x *SetPushPreferencesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPushPreferencesRequest.ProtoReflect.Descriptor instead.
 func (*SetPushPreferencesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{254}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *SetPushPreferencesRequest) GetUser() string {
@@ -17022,7 +17138,7 @@ type ExplainPushRequest struct {
 
 func (x *ExplainPushRequest) Reset() {
 	*x = ExplainPushRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[255]
+	mi := &file_stentor_v1_api_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17034,7 +17150,7 @@ func (x *ExplainPushRequest) String() string {
 func (*ExplainPushRequest) ProtoMessage() {}
 
 func (x *ExplainPushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[255]
+	mi := &file_stentor_v1_api_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17047,7 +17163,7 @@ func (x *ExplainPushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPushRequest.ProtoReflect.Descriptor instead.
 func (*ExplainPushRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{255}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *ExplainPushRequest) GetUser() string {
@@ -17080,7 +17196,7 @@ type ExplainPushResponse struct {
 
 func (x *ExplainPushResponse) Reset() {
 	*x = ExplainPushResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[256]
+	mi := &file_stentor_v1_api_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17092,7 +17208,7 @@ func (x *ExplainPushResponse) String() string {
 func (*ExplainPushResponse) ProtoMessage() {}
 
 func (x *ExplainPushResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[256]
+	mi := &file_stentor_v1_api_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17105,7 +17221,7 @@ func (x *ExplainPushResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPushResponse.ProtoReflect.Descriptor instead.
 func (*ExplainPushResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{256}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *ExplainPushResponse) GetDevices() []*PushDecision {
@@ -17129,7 +17245,7 @@ type PushDecision struct {
 
 func (x *PushDecision) Reset() {
 	*x = PushDecision{}
-	mi := &file_stentor_v1_api_proto_msgTypes[257]
+	mi := &file_stentor_v1_api_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17141,7 +17257,7 @@ func (x *PushDecision) String() string {
 func (*PushDecision) ProtoMessage() {}
 
 func (x *PushDecision) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[257]
+	mi := &file_stentor_v1_api_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17154,7 +17270,7 @@ func (x *PushDecision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushDecision.ProtoReflect.Descriptor instead.
 func (*PushDecision) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{257}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *PushDecision) GetDevice() string {
@@ -17214,7 +17330,7 @@ type PushAttempt struct {
 
 func (x *PushAttempt) Reset() {
 	*x = PushAttempt{}
-	mi := &file_stentor_v1_api_proto_msgTypes[258]
+	mi := &file_stentor_v1_api_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17226,7 +17342,7 @@ func (x *PushAttempt) String() string {
 func (*PushAttempt) ProtoMessage() {}
 
 func (x *PushAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[258]
+	mi := &file_stentor_v1_api_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17239,7 +17355,7 @@ func (x *PushAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushAttempt.ProtoReflect.Descriptor instead.
 func (*PushAttempt) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{258}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *PushAttempt) GetDevice() string {
@@ -17288,7 +17404,7 @@ type TestPushRequest struct {
 
 func (x *TestPushRequest) Reset() {
 	*x = TestPushRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[259]
+	mi := &file_stentor_v1_api_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17300,7 +17416,7 @@ func (x *TestPushRequest) String() string {
 func (*TestPushRequest) ProtoMessage() {}
 
 func (x *TestPushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[259]
+	mi := &file_stentor_v1_api_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17313,7 +17429,7 @@ func (x *TestPushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestPushRequest.ProtoReflect.Descriptor instead.
 func (*TestPushRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{259}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *TestPushRequest) GetUser() string {
@@ -17339,7 +17455,7 @@ type TestPushResponse struct {
 
 func (x *TestPushResponse) Reset() {
 	*x = TestPushResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[260]
+	mi := &file_stentor_v1_api_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17351,7 +17467,7 @@ func (x *TestPushResponse) String() string {
 func (*TestPushResponse) ProtoMessage() {}
 
 func (x *TestPushResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[260]
+	mi := &file_stentor_v1_api_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17364,7 +17480,7 @@ func (x *TestPushResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestPushResponse.ProtoReflect.Descriptor instead.
 func (*TestPushResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{260}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *TestPushResponse) GetAttempts() []*PushAttempt {
@@ -17408,7 +17524,7 @@ type PushPayload struct {
 
 func (x *PushPayload) Reset() {
 	*x = PushPayload{}
-	mi := &file_stentor_v1_api_proto_msgTypes[261]
+	mi := &file_stentor_v1_api_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17420,7 +17536,7 @@ func (x *PushPayload) String() string {
 func (*PushPayload) ProtoMessage() {}
 
 func (x *PushPayload) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[261]
+	mi := &file_stentor_v1_api_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17433,7 +17549,7 @@ func (x *PushPayload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushPayload.ProtoReflect.Descriptor instead.
 func (*PushPayload) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{261}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *PushPayload) GetApp() string {
@@ -17584,7 +17700,7 @@ type GetPushDeliveryRequest struct {
 
 func (x *GetPushDeliveryRequest) Reset() {
 	*x = GetPushDeliveryRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[262]
+	mi := &file_stentor_v1_api_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17596,7 +17712,7 @@ func (x *GetPushDeliveryRequest) String() string {
 func (*GetPushDeliveryRequest) ProtoMessage() {}
 
 func (x *GetPushDeliveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[262]
+	mi := &file_stentor_v1_api_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17609,7 +17725,7 @@ func (x *GetPushDeliveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPushDeliveryRequest.ProtoReflect.Descriptor instead.
 func (*GetPushDeliveryRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{262}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{264}
 }
 
 // Unset fields are unchanged. Refused with BAD_TIME, MALFORMED or ADDRESS_DENIED.
@@ -17625,7 +17741,7 @@ type SetPushDeliveryRequest struct {
 
 func (x *SetPushDeliveryRequest) Reset() {
 	*x = SetPushDeliveryRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[263]
+	mi := &file_stentor_v1_api_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17637,7 +17753,7 @@ func (x *SetPushDeliveryRequest) String() string {
 func (*SetPushDeliveryRequest) ProtoMessage() {}
 
 func (x *SetPushDeliveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[263]
+	mi := &file_stentor_v1_api_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17650,7 +17766,7 @@ func (x *SetPushDeliveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPushDeliveryRequest.ProtoReflect.Descriptor instead.
 func (*SetPushDeliveryRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{263}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *SetPushDeliveryRequest) GetDelayMs() uint32 {
@@ -17687,7 +17803,7 @@ type PushDelivery struct {
 
 func (x *PushDelivery) Reset() {
 	*x = PushDelivery{}
-	mi := &file_stentor_v1_api_proto_msgTypes[264]
+	mi := &file_stentor_v1_api_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17699,7 +17815,7 @@ func (x *PushDelivery) String() string {
 func (*PushDelivery) ProtoMessage() {}
 
 func (x *PushDelivery) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[264]
+	mi := &file_stentor_v1_api_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17712,7 +17828,7 @@ func (x *PushDelivery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushDelivery.ProtoReflect.Descriptor instead.
 func (*PushDelivery) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{264}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *PushDelivery) GetActive() bool {
@@ -17758,7 +17874,7 @@ type GetPushProvidersRequest struct {
 
 func (x *GetPushProvidersRequest) Reset() {
 	*x = GetPushProvidersRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[265]
+	mi := &file_stentor_v1_api_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17770,7 +17886,7 @@ func (x *GetPushProvidersRequest) String() string {
 func (*GetPushProvidersRequest) ProtoMessage() {}
 
 func (x *GetPushProvidersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[265]
+	mi := &file_stentor_v1_api_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17783,7 +17899,7 @@ func (x *GetPushProvidersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPushProvidersRequest.ProtoReflect.Descriptor instead.
 func (*GetPushProvidersRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{265}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{267}
 }
 
 // A section that is not set stays as it is.
@@ -17804,7 +17920,7 @@ type SetPushProvidersRequest struct {
 
 func (x *SetPushProvidersRequest) Reset() {
 	*x = SetPushProvidersRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[266]
+	mi := &file_stentor_v1_api_proto_msgTypes[268]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17816,7 +17932,7 @@ func (x *SetPushProvidersRequest) String() string {
 func (*SetPushProvidersRequest) ProtoMessage() {}
 
 func (x *SetPushProvidersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[266]
+	mi := &file_stentor_v1_api_proto_msgTypes[268]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17829,7 +17945,7 @@ func (x *SetPushProvidersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPushProvidersRequest.ProtoReflect.Descriptor instead.
 func (*SetPushProvidersRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{266}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{268}
 }
 
 func (x *SetPushProvidersRequest) GetVapid() *SetVapid {
@@ -17898,7 +18014,7 @@ type PushTexts struct {
 
 func (x *PushTexts) Reset() {
 	*x = PushTexts{}
-	mi := &file_stentor_v1_api_proto_msgTypes[267]
+	mi := &file_stentor_v1_api_proto_msgTypes[269]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17910,7 +18026,7 @@ func (x *PushTexts) String() string {
 func (*PushTexts) ProtoMessage() {}
 
 func (x *PushTexts) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[267]
+	mi := &file_stentor_v1_api_proto_msgTypes[269]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17923,7 +18039,7 @@ func (x *PushTexts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushTexts.ProtoReflect.Descriptor instead.
 func (*PushTexts) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{267}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{269}
 }
 
 func (x *PushTexts) GetTexts() map[string]string {
@@ -17945,7 +18061,7 @@ type SetVapid struct {
 
 func (x *SetVapid) Reset() {
 	*x = SetVapid{}
-	mi := &file_stentor_v1_api_proto_msgTypes[268]
+	mi := &file_stentor_v1_api_proto_msgTypes[270]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17957,7 +18073,7 @@ func (x *SetVapid) String() string {
 func (*SetVapid) ProtoMessage() {}
 
 func (x *SetVapid) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[268]
+	mi := &file_stentor_v1_api_proto_msgTypes[270]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17970,7 +18086,7 @@ func (x *SetVapid) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVapid.ProtoReflect.Descriptor instead.
 func (*SetVapid) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{268}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{270}
 }
 
 func (x *SetVapid) GetSubject() string {
@@ -18009,7 +18125,7 @@ type SetApns struct {
 
 func (x *SetApns) Reset() {
 	*x = SetApns{}
-	mi := &file_stentor_v1_api_proto_msgTypes[269]
+	mi := &file_stentor_v1_api_proto_msgTypes[271]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18021,7 +18137,7 @@ func (x *SetApns) String() string {
 func (*SetApns) ProtoMessage() {}
 
 func (x *SetApns) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[269]
+	mi := &file_stentor_v1_api_proto_msgTypes[271]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18034,7 +18150,7 @@ func (x *SetApns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetApns.ProtoReflect.Descriptor instead.
 func (*SetApns) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{269}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{271}
 }
 
 func (x *SetApns) GetTeamId() string {
@@ -18099,7 +18215,7 @@ type SetFcm struct {
 
 func (x *SetFcm) Reset() {
 	*x = SetFcm{}
-	mi := &file_stentor_v1_api_proto_msgTypes[270]
+	mi := &file_stentor_v1_api_proto_msgTypes[272]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18111,7 +18227,7 @@ func (x *SetFcm) String() string {
 func (*SetFcm) ProtoMessage() {}
 
 func (x *SetFcm) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[270]
+	mi := &file_stentor_v1_api_proto_msgTypes[272]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18124,7 +18240,7 @@ func (x *SetFcm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFcm.ProtoReflect.Descriptor instead.
 func (*SetFcm) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{270}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{272}
 }
 
 func (x *SetFcm) GetServiceAccount() string {
@@ -18177,7 +18293,7 @@ type PushProviders struct {
 
 func (x *PushProviders) Reset() {
 	*x = PushProviders{}
-	mi := &file_stentor_v1_api_proto_msgTypes[271]
+	mi := &file_stentor_v1_api_proto_msgTypes[273]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18189,7 +18305,7 @@ func (x *PushProviders) String() string {
 func (*PushProviders) ProtoMessage() {}
 
 func (x *PushProviders) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[271]
+	mi := &file_stentor_v1_api_proto_msgTypes[273]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18202,7 +18318,7 @@ func (x *PushProviders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushProviders.ProtoReflect.Descriptor instead.
 func (*PushProviders) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{271}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{273}
 }
 
 func (x *PushProviders) GetWebPush() *WebPushProvider {
@@ -18257,7 +18373,7 @@ type WebPushProvider struct {
 
 func (x *WebPushProvider) Reset() {
 	*x = WebPushProvider{}
-	mi := &file_stentor_v1_api_proto_msgTypes[272]
+	mi := &file_stentor_v1_api_proto_msgTypes[274]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18269,7 +18385,7 @@ func (x *WebPushProvider) String() string {
 func (*WebPushProvider) ProtoMessage() {}
 
 func (x *WebPushProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[272]
+	mi := &file_stentor_v1_api_proto_msgTypes[274]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18282,7 +18398,7 @@ func (x *WebPushProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebPushProvider.ProtoReflect.Descriptor instead.
 func (*WebPushProvider) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{272}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{274}
 }
 
 func (x *WebPushProvider) GetPublicKey() string {
@@ -18312,7 +18428,7 @@ type ApnsProvider struct {
 
 func (x *ApnsProvider) Reset() {
 	*x = ApnsProvider{}
-	mi := &file_stentor_v1_api_proto_msgTypes[273]
+	mi := &file_stentor_v1_api_proto_msgTypes[275]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18324,7 +18440,7 @@ func (x *ApnsProvider) String() string {
 func (*ApnsProvider) ProtoMessage() {}
 
 func (x *ApnsProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[273]
+	mi := &file_stentor_v1_api_proto_msgTypes[275]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18337,7 +18453,7 @@ func (x *ApnsProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApnsProvider.ProtoReflect.Descriptor instead.
 func (*ApnsProvider) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{273}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{275}
 }
 
 func (x *ApnsProvider) GetTeamId() string {
@@ -18389,7 +18505,7 @@ type FcmProvider struct {
 
 func (x *FcmProvider) Reset() {
 	*x = FcmProvider{}
-	mi := &file_stentor_v1_api_proto_msgTypes[274]
+	mi := &file_stentor_v1_api_proto_msgTypes[276]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18401,7 +18517,7 @@ func (x *FcmProvider) String() string {
 func (*FcmProvider) ProtoMessage() {}
 
 func (x *FcmProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[274]
+	mi := &file_stentor_v1_api_proto_msgTypes[276]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18414,7 +18530,7 @@ func (x *FcmProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FcmProvider.ProtoReflect.Descriptor instead.
 func (*FcmProvider) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{274}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{276}
 }
 
 func (x *FcmProvider) GetProjectId() string {
@@ -18478,7 +18594,7 @@ type SearchRequest struct {
 
 func (x *SearchRequest) Reset() {
 	*x = SearchRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[275]
+	mi := &file_stentor_v1_api_proto_msgTypes[277]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18490,7 +18606,7 @@ func (x *SearchRequest) String() string {
 func (*SearchRequest) ProtoMessage() {}
 
 func (x *SearchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[275]
+	mi := &file_stentor_v1_api_proto_msgTypes[277]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18503,7 +18619,7 @@ func (x *SearchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchRequest.ProtoReflect.Descriptor instead.
 func (*SearchRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{275}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{277}
 }
 
 func (x *SearchRequest) GetQuery() string {
@@ -18588,7 +18704,7 @@ type SearchResponse struct {
 
 func (x *SearchResponse) Reset() {
 	*x = SearchResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[276]
+	mi := &file_stentor_v1_api_proto_msgTypes[278]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18600,7 +18716,7 @@ func (x *SearchResponse) String() string {
 func (*SearchResponse) ProtoMessage() {}
 
 func (x *SearchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[276]
+	mi := &file_stentor_v1_api_proto_msgTypes[278]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18613,7 +18729,7 @@ func (x *SearchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchResponse.ProtoReflect.Descriptor instead.
 func (*SearchResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{276}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{278}
 }
 
 func (x *SearchResponse) GetHits() []*SearchHit {
@@ -18657,7 +18773,7 @@ type SearchHit struct {
 
 func (x *SearchHit) Reset() {
 	*x = SearchHit{}
-	mi := &file_stentor_v1_api_proto_msgTypes[277]
+	mi := &file_stentor_v1_api_proto_msgTypes[279]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18669,7 +18785,7 @@ func (x *SearchHit) String() string {
 func (*SearchHit) ProtoMessage() {}
 
 func (x *SearchHit) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[277]
+	mi := &file_stentor_v1_api_proto_msgTypes[279]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18682,7 +18798,7 @@ func (x *SearchHit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchHit.ProtoReflect.Descriptor instead.
 func (*SearchHit) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{277}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{279}
 }
 
 func (x *SearchHit) GetConversation() string {
@@ -18731,7 +18847,7 @@ type Highlight struct {
 
 func (x *Highlight) Reset() {
 	*x = Highlight{}
-	mi := &file_stentor_v1_api_proto_msgTypes[278]
+	mi := &file_stentor_v1_api_proto_msgTypes[280]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18743,7 +18859,7 @@ func (x *Highlight) String() string {
 func (*Highlight) ProtoMessage() {}
 
 func (x *Highlight) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[278]
+	mi := &file_stentor_v1_api_proto_msgTypes[280]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18756,7 +18872,7 @@ func (x *Highlight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Highlight.ProtoReflect.Descriptor instead.
 func (*Highlight) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{278}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{280}
 }
 
 func (x *Highlight) GetStart() uint32 {
@@ -18781,7 +18897,7 @@ type GetSearchStatusRequest struct {
 
 func (x *GetSearchStatusRequest) Reset() {
 	*x = GetSearchStatusRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[279]
+	mi := &file_stentor_v1_api_proto_msgTypes[281]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18793,7 +18909,7 @@ func (x *GetSearchStatusRequest) String() string {
 func (*GetSearchStatusRequest) ProtoMessage() {}
 
 func (x *GetSearchStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[279]
+	mi := &file_stentor_v1_api_proto_msgTypes[281]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18806,7 +18922,7 @@ func (x *GetSearchStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSearchStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetSearchStatusRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{279}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{281}
 }
 
 // While apps are isolated, an app's admin gets only `state` and `languages`.
@@ -18828,7 +18944,7 @@ type SearchStatus struct {
 
 func (x *SearchStatus) Reset() {
 	*x = SearchStatus{}
-	mi := &file_stentor_v1_api_proto_msgTypes[280]
+	mi := &file_stentor_v1_api_proto_msgTypes[282]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18840,7 +18956,7 @@ func (x *SearchStatus) String() string {
 func (*SearchStatus) ProtoMessage() {}
 
 func (x *SearchStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[280]
+	mi := &file_stentor_v1_api_proto_msgTypes[282]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18853,7 +18969,7 @@ func (x *SearchStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchStatus.ProtoReflect.Descriptor instead.
 func (*SearchStatus) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{280}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{282}
 }
 
 func (x *SearchStatus) GetState() string {
@@ -18939,7 +19055,7 @@ type ChangeSearchRequest struct {
 
 func (x *ChangeSearchRequest) Reset() {
 	*x = ChangeSearchRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[281]
+	mi := &file_stentor_v1_api_proto_msgTypes[283]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18951,7 +19067,7 @@ func (x *ChangeSearchRequest) String() string {
 func (*ChangeSearchRequest) ProtoMessage() {}
 
 func (x *ChangeSearchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[281]
+	mi := &file_stentor_v1_api_proto_msgTypes[283]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18964,7 +19080,7 @@ func (x *ChangeSearchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSearchRequest.ProtoReflect.Descriptor instead.
 func (*ChangeSearchRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{281}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{283}
 }
 
 func (x *ChangeSearchRequest) GetEnabled() bool {
@@ -19005,7 +19121,7 @@ type SearchLanguages struct {
 
 func (x *SearchLanguages) Reset() {
 	*x = SearchLanguages{}
-	mi := &file_stentor_v1_api_proto_msgTypes[282]
+	mi := &file_stentor_v1_api_proto_msgTypes[284]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19017,7 +19133,7 @@ func (x *SearchLanguages) String() string {
 func (*SearchLanguages) ProtoMessage() {}
 
 func (x *SearchLanguages) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[282]
+	mi := &file_stentor_v1_api_proto_msgTypes[284]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19030,7 +19146,7 @@ func (x *SearchLanguages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchLanguages.ProtoReflect.Descriptor instead.
 func (*SearchLanguages) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{282}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{284}
 }
 
 func (x *SearchLanguages) GetCodes() []string {
@@ -19048,7 +19164,7 @@ type ChangeSearchResponse struct {
 
 func (x *ChangeSearchResponse) Reset() {
 	*x = ChangeSearchResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[283]
+	mi := &file_stentor_v1_api_proto_msgTypes[285]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19060,7 +19176,7 @@ func (x *ChangeSearchResponse) String() string {
 func (*ChangeSearchResponse) ProtoMessage() {}
 
 func (x *ChangeSearchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[283]
+	mi := &file_stentor_v1_api_proto_msgTypes[285]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19073,7 +19189,7 @@ func (x *ChangeSearchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSearchResponse.ProtoReflect.Descriptor instead.
 func (*ChangeSearchResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{283}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{285}
 }
 
 type GetContentChecksRequest struct {
@@ -19084,7 +19200,7 @@ type GetContentChecksRequest struct {
 
 func (x *GetContentChecksRequest) Reset() {
 	*x = GetContentChecksRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[284]
+	mi := &file_stentor_v1_api_proto_msgTypes[286]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19096,7 +19212,7 @@ func (x *GetContentChecksRequest) String() string {
 func (*GetContentChecksRequest) ProtoMessage() {}
 
 func (x *GetContentChecksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[284]
+	mi := &file_stentor_v1_api_proto_msgTypes[286]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19109,7 +19225,7 @@ func (x *GetContentChecksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetContentChecksRequest.ProtoReflect.Descriptor instead.
 func (*GetContentChecksRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{284}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{286}
 }
 
 // What users' messages must pass. Admin tokens are exempt.
@@ -19123,7 +19239,7 @@ type ContentChecks struct {
 
 func (x *ContentChecks) Reset() {
 	*x = ContentChecks{}
-	mi := &file_stentor_v1_api_proto_msgTypes[285]
+	mi := &file_stentor_v1_api_proto_msgTypes[287]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19135,7 +19251,7 @@ func (x *ContentChecks) String() string {
 func (*ContentChecks) ProtoMessage() {}
 
 func (x *ContentChecks) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[285]
+	mi := &file_stentor_v1_api_proto_msgTypes[287]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19148,7 +19264,7 @@ func (x *ContentChecks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContentChecks.ProtoReflect.Descriptor instead.
 func (*ContentChecks) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{285}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{287}
 }
 
 func (x *ContentChecks) GetFilters() []*WordFilter {
@@ -19179,7 +19295,7 @@ type WordFilter struct {
 
 func (x *WordFilter) Reset() {
 	*x = WordFilter{}
-	mi := &file_stentor_v1_api_proto_msgTypes[286]
+	mi := &file_stentor_v1_api_proto_msgTypes[288]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19191,7 +19307,7 @@ func (x *WordFilter) String() string {
 func (*WordFilter) ProtoMessage() {}
 
 func (x *WordFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[286]
+	mi := &file_stentor_v1_api_proto_msgTypes[288]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19204,7 +19320,7 @@ func (x *WordFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WordFilter.ProtoReflect.Descriptor instead.
 func (*WordFilter) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{286}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{288}
 }
 
 func (x *WordFilter) GetName() string {
@@ -19252,7 +19368,7 @@ type PutWordFilterRequest struct {
 
 func (x *PutWordFilterRequest) Reset() {
 	*x = PutWordFilterRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[287]
+	mi := &file_stentor_v1_api_proto_msgTypes[289]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19264,7 +19380,7 @@ func (x *PutWordFilterRequest) String() string {
 func (*PutWordFilterRequest) ProtoMessage() {}
 
 func (x *PutWordFilterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[287]
+	mi := &file_stentor_v1_api_proto_msgTypes[289]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19277,7 +19393,7 @@ func (x *PutWordFilterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWordFilterRequest.ProtoReflect.Descriptor instead.
 func (*PutWordFilterRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{287}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{289}
 }
 
 func (x *PutWordFilterRequest) GetFilter() *WordFilter {
@@ -19298,7 +19414,7 @@ type SendHook struct {
 
 func (x *SendHook) Reset() {
 	*x = SendHook{}
-	mi := &file_stentor_v1_api_proto_msgTypes[288]
+	mi := &file_stentor_v1_api_proto_msgTypes[290]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19310,7 +19426,7 @@ func (x *SendHook) String() string {
 func (*SendHook) ProtoMessage() {}
 
 func (x *SendHook) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[288]
+	mi := &file_stentor_v1_api_proto_msgTypes[290]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19323,7 +19439,7 @@ func (x *SendHook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendHook.ProtoReflect.Descriptor instead.
 func (*SendHook) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{288}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{290}
 }
 
 func (x *SendHook) GetUrl() string {
@@ -19359,7 +19475,7 @@ type SetSendHookRequest struct {
 
 func (x *SetSendHookRequest) Reset() {
 	*x = SetSendHookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[289]
+	mi := &file_stentor_v1_api_proto_msgTypes[291]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19371,7 +19487,7 @@ func (x *SetSendHookRequest) String() string {
 func (*SetSendHookRequest) ProtoMessage() {}
 
 func (x *SetSendHookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[289]
+	mi := &file_stentor_v1_api_proto_msgTypes[291]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19384,7 +19500,7 @@ func (x *SetSendHookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSendHookRequest.ProtoReflect.Descriptor instead.
 func (*SetSendHookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{289}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{291}
 }
 
 func (x *SetSendHookRequest) GetHook() *SendHook {
@@ -19417,7 +19533,7 @@ type SetSendHookResponse struct {
 
 func (x *SetSendHookResponse) Reset() {
 	*x = SetSendHookResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[290]
+	mi := &file_stentor_v1_api_proto_msgTypes[292]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19429,7 +19545,7 @@ func (x *SetSendHookResponse) String() string {
 func (*SetSendHookResponse) ProtoMessage() {}
 
 func (x *SetSendHookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[290]
+	mi := &file_stentor_v1_api_proto_msgTypes[292]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19442,7 +19558,7 @@ func (x *SetSendHookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSendHookResponse.ProtoReflect.Descriptor instead.
 func (*SetSendHookResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{290}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{292}
 }
 
 func (x *SetSendHookResponse) GetSecret() string {
@@ -19468,7 +19584,7 @@ type ReportRequest struct {
 
 func (x *ReportRequest) Reset() {
 	*x = ReportRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[291]
+	mi := &file_stentor_v1_api_proto_msgTypes[293]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19480,7 +19596,7 @@ func (x *ReportRequest) String() string {
 func (*ReportRequest) ProtoMessage() {}
 
 func (x *ReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[291]
+	mi := &file_stentor_v1_api_proto_msgTypes[293]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19493,7 +19609,7 @@ func (x *ReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportRequest.ProtoReflect.Descriptor instead.
 func (*ReportRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{291}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{293}
 }
 
 func (x *ReportRequest) GetConversation() string {
@@ -19546,7 +19662,7 @@ type ReportResponse struct {
 
 func (x *ReportResponse) Reset() {
 	*x = ReportResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[292]
+	mi := &file_stentor_v1_api_proto_msgTypes[294]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19558,7 +19674,7 @@ func (x *ReportResponse) String() string {
 func (*ReportResponse) ProtoMessage() {}
 
 func (x *ReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[292]
+	mi := &file_stentor_v1_api_proto_msgTypes[294]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19571,7 +19687,7 @@ func (x *ReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportResponse.ProtoReflect.Descriptor instead.
 func (*ReportResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{292}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{294}
 }
 
 // One call of Moderation/Report.
@@ -19588,7 +19704,7 @@ type Complaint struct {
 
 func (x *Complaint) Reset() {
 	*x = Complaint{}
-	mi := &file_stentor_v1_api_proto_msgTypes[293]
+	mi := &file_stentor_v1_api_proto_msgTypes[295]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19600,7 +19716,7 @@ func (x *Complaint) String() string {
 func (*Complaint) ProtoMessage() {}
 
 func (x *Complaint) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[293]
+	mi := &file_stentor_v1_api_proto_msgTypes[295]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19613,7 +19729,7 @@ func (x *Complaint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Complaint.ProtoReflect.Descriptor instead.
 func (*Complaint) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{293}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{295}
 }
 
 func (x *Complaint) GetReporter() string {
@@ -19666,7 +19782,7 @@ type Resolution struct {
 
 func (x *Resolution) Reset() {
 	*x = Resolution{}
-	mi := &file_stentor_v1_api_proto_msgTypes[294]
+	mi := &file_stentor_v1_api_proto_msgTypes[296]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19678,7 +19794,7 @@ func (x *Resolution) String() string {
 func (*Resolution) ProtoMessage() {}
 
 func (x *Resolution) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[294]
+	mi := &file_stentor_v1_api_proto_msgTypes[296]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19691,7 +19807,7 @@ func (x *Resolution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resolution.ProtoReflect.Descriptor instead.
 func (*Resolution) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{294}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{296}
 }
 
 func (x *Resolution) GetRemoveMessage() bool {
@@ -19755,7 +19871,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_stentor_v1_api_proto_msgTypes[295]
+	mi := &file_stentor_v1_api_proto_msgTypes[297]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19767,7 +19883,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[295]
+	mi := &file_stentor_v1_api_proto_msgTypes[297]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19780,7 +19896,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{295}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{297}
 }
 
 func (x *Report) GetId() uint64 {
@@ -19869,7 +19985,7 @@ type ListReportsRequest struct {
 
 func (x *ListReportsRequest) Reset() {
 	*x = ListReportsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[296]
+	mi := &file_stentor_v1_api_proto_msgTypes[298]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19881,7 +19997,7 @@ func (x *ListReportsRequest) String() string {
 func (*ListReportsRequest) ProtoMessage() {}
 
 func (x *ListReportsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[296]
+	mi := &file_stentor_v1_api_proto_msgTypes[298]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19894,7 +20010,7 @@ func (x *ListReportsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReportsRequest.ProtoReflect.Descriptor instead.
 func (*ListReportsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{296}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{298}
 }
 
 func (x *ListReportsRequest) GetResolved() bool {
@@ -19957,7 +20073,7 @@ type ListReportsResponse struct {
 
 func (x *ListReportsResponse) Reset() {
 	*x = ListReportsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[297]
+	mi := &file_stentor_v1_api_proto_msgTypes[299]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19969,7 +20085,7 @@ func (x *ListReportsResponse) String() string {
 func (*ListReportsResponse) ProtoMessage() {}
 
 func (x *ListReportsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[297]
+	mi := &file_stentor_v1_api_proto_msgTypes[299]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19982,7 +20098,7 @@ func (x *ListReportsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReportsResponse.ProtoReflect.Descriptor instead.
 func (*ListReportsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{297}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{299}
 }
 
 func (x *ListReportsResponse) GetReports() []*Report {
@@ -20014,7 +20130,7 @@ type CountReportsRequest struct {
 
 func (x *CountReportsRequest) Reset() {
 	*x = CountReportsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[298]
+	mi := &file_stentor_v1_api_proto_msgTypes[300]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20026,7 +20142,7 @@ func (x *CountReportsRequest) String() string {
 func (*CountReportsRequest) ProtoMessage() {}
 
 func (x *CountReportsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[298]
+	mi := &file_stentor_v1_api_proto_msgTypes[300]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20039,7 +20155,7 @@ func (x *CountReportsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountReportsRequest.ProtoReflect.Descriptor instead.
 func (*CountReportsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{298}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{300}
 }
 
 type CountReportsResponse struct {
@@ -20051,7 +20167,7 @@ type CountReportsResponse struct {
 
 func (x *CountReportsResponse) Reset() {
 	*x = CountReportsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[299]
+	mi := &file_stentor_v1_api_proto_msgTypes[301]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20063,7 +20179,7 @@ func (x *CountReportsResponse) String() string {
 func (*CountReportsResponse) ProtoMessage() {}
 
 func (x *CountReportsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[299]
+	mi := &file_stentor_v1_api_proto_msgTypes[301]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20076,7 +20192,7 @@ func (x *CountReportsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountReportsResponse.ProtoReflect.Descriptor instead.
 func (*CountReportsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{299}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{301}
 }
 
 func (x *CountReportsResponse) GetOpen() uint32 {
@@ -20096,7 +20212,7 @@ type GetReportRequest struct {
 
 func (x *GetReportRequest) Reset() {
 	*x = GetReportRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[300]
+	mi := &file_stentor_v1_api_proto_msgTypes[302]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20108,7 +20224,7 @@ func (x *GetReportRequest) String() string {
 func (*GetReportRequest) ProtoMessage() {}
 
 func (x *GetReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[300]
+	mi := &file_stentor_v1_api_proto_msgTypes[302]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20121,7 +20237,7 @@ func (x *GetReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReportRequest.ProtoReflect.Descriptor instead.
 func (*GetReportRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{300}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{302}
 }
 
 func (x *GetReportRequest) GetId() uint64 {
@@ -20144,7 +20260,7 @@ type GetReportResponse struct {
 
 func (x *GetReportResponse) Reset() {
 	*x = GetReportResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[301]
+	mi := &file_stentor_v1_api_proto_msgTypes[303]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20156,7 +20272,7 @@ func (x *GetReportResponse) String() string {
 func (*GetReportResponse) ProtoMessage() {}
 
 func (x *GetReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[301]
+	mi := &file_stentor_v1_api_proto_msgTypes[303]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20169,7 +20285,7 @@ func (x *GetReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReportResponse.ProtoReflect.Descriptor instead.
 func (*GetReportResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{301}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{303}
 }
 
 func (x *GetReportResponse) GetReport() *Report {
@@ -20208,7 +20324,7 @@ type ResolveReportRequest struct {
 
 func (x *ResolveReportRequest) Reset() {
 	*x = ResolveReportRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[302]
+	mi := &file_stentor_v1_api_proto_msgTypes[304]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20220,7 +20336,7 @@ func (x *ResolveReportRequest) String() string {
 func (*ResolveReportRequest) ProtoMessage() {}
 
 func (x *ResolveReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[302]
+	mi := &file_stentor_v1_api_proto_msgTypes[304]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20233,7 +20349,7 @@ func (x *ResolveReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveReportRequest.ProtoReflect.Descriptor instead.
 func (*ResolveReportRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{302}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{304}
 }
 
 func (x *ResolveReportRequest) GetId() uint64 {
@@ -20300,7 +20416,7 @@ type AuditRecord struct {
 
 func (x *AuditRecord) Reset() {
 	*x = AuditRecord{}
-	mi := &file_stentor_v1_api_proto_msgTypes[303]
+	mi := &file_stentor_v1_api_proto_msgTypes[305]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20312,7 +20428,7 @@ func (x *AuditRecord) String() string {
 func (*AuditRecord) ProtoMessage() {}
 
 func (x *AuditRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[303]
+	mi := &file_stentor_v1_api_proto_msgTypes[305]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20325,7 +20441,7 @@ func (x *AuditRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRecord.ProtoReflect.Descriptor instead.
 func (*AuditRecord) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{303}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{305}
 }
 
 func (x *AuditRecord) GetId() uint64 {
@@ -20437,7 +20553,7 @@ type ListAuditRecordsRequest struct {
 
 func (x *ListAuditRecordsRequest) Reset() {
 	*x = ListAuditRecordsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[304]
+	mi := &file_stentor_v1_api_proto_msgTypes[306]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20449,7 +20565,7 @@ func (x *ListAuditRecordsRequest) String() string {
 func (*ListAuditRecordsRequest) ProtoMessage() {}
 
 func (x *ListAuditRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[304]
+	mi := &file_stentor_v1_api_proto_msgTypes[306]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20462,7 +20578,7 @@ func (x *ListAuditRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditRecordsRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{304}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{306}
 }
 
 func (x *ListAuditRecordsRequest) GetCluster() bool {
@@ -20539,7 +20655,7 @@ type ListAuditRecordsResponse struct {
 
 func (x *ListAuditRecordsResponse) Reset() {
 	*x = ListAuditRecordsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[305]
+	mi := &file_stentor_v1_api_proto_msgTypes[307]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20551,7 +20667,7 @@ func (x *ListAuditRecordsResponse) String() string {
 func (*ListAuditRecordsResponse) ProtoMessage() {}
 
 func (x *ListAuditRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[305]
+	mi := &file_stentor_v1_api_proto_msgTypes[307]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20564,7 +20680,7 @@ func (x *ListAuditRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditRecordsResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{305}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{307}
 }
 
 func (x *ListAuditRecordsResponse) GetRecords() []*AuditRecord {
@@ -20598,7 +20714,7 @@ type SetAuditRetentionRequest struct {
 
 func (x *SetAuditRetentionRequest) Reset() {
 	*x = SetAuditRetentionRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[306]
+	mi := &file_stentor_v1_api_proto_msgTypes[308]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20610,7 +20726,7 @@ func (x *SetAuditRetentionRequest) String() string {
 func (*SetAuditRetentionRequest) ProtoMessage() {}
 
 func (x *SetAuditRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[306]
+	mi := &file_stentor_v1_api_proto_msgTypes[308]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20623,7 +20739,7 @@ func (x *SetAuditRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAuditRetentionRequest.ProtoReflect.Descriptor instead.
 func (*SetAuditRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{306}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{308}
 }
 
 func (x *SetAuditRetentionRequest) GetRetentionMs() uint64 {
@@ -20641,7 +20757,7 @@ type SetAuditRetentionResponse struct {
 
 func (x *SetAuditRetentionResponse) Reset() {
 	*x = SetAuditRetentionResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[307]
+	mi := &file_stentor_v1_api_proto_msgTypes[309]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20653,7 +20769,7 @@ func (x *SetAuditRetentionResponse) String() string {
 func (*SetAuditRetentionResponse) ProtoMessage() {}
 
 func (x *SetAuditRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[307]
+	mi := &file_stentor_v1_api_proto_msgTypes[309]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20666,7 +20782,7 @@ func (x *SetAuditRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAuditRetentionResponse.ProtoReflect.Descriptor instead.
 func (*SetAuditRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{307}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{309}
 }
 
 // A running call.
@@ -20689,7 +20805,7 @@ type CallState struct {
 
 func (x *CallState) Reset() {
 	*x = CallState{}
-	mi := &file_stentor_v1_api_proto_msgTypes[308]
+	mi := &file_stentor_v1_api_proto_msgTypes[310]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20701,7 +20817,7 @@ func (x *CallState) String() string {
 func (*CallState) ProtoMessage() {}
 
 func (x *CallState) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[308]
+	mi := &file_stentor_v1_api_proto_msgTypes[310]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20714,7 +20830,7 @@ func (x *CallState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallState.ProtoReflect.Descriptor instead.
 func (*CallState) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{308}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{310}
 }
 
 func (x *CallState) GetCall() uint64 {
@@ -20805,7 +20921,7 @@ type CallDevice struct {
 
 func (x *CallDevice) Reset() {
 	*x = CallDevice{}
-	mi := &file_stentor_v1_api_proto_msgTypes[309]
+	mi := &file_stentor_v1_api_proto_msgTypes[311]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20817,7 +20933,7 @@ func (x *CallDevice) String() string {
 func (*CallDevice) ProtoMessage() {}
 
 func (x *CallDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[309]
+	mi := &file_stentor_v1_api_proto_msgTypes[311]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20830,7 +20946,7 @@ func (x *CallDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallDevice.ProtoReflect.Descriptor instead.
 func (*CallDevice) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{309}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{311}
 }
 
 func (x *CallDevice) GetUser() string {
@@ -20872,7 +20988,7 @@ type StartCallRequest struct {
 
 func (x *StartCallRequest) Reset() {
 	*x = StartCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[310]
+	mi := &file_stentor_v1_api_proto_msgTypes[312]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20884,7 +21000,7 @@ func (x *StartCallRequest) String() string {
 func (*StartCallRequest) ProtoMessage() {}
 
 func (x *StartCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[310]
+	mi := &file_stentor_v1_api_proto_msgTypes[312]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20897,7 +21013,7 @@ func (x *StartCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartCallRequest.ProtoReflect.Descriptor instead.
 func (*StartCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{310}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{312}
 }
 
 func (x *StartCallRequest) GetConversation() string {
@@ -20970,7 +21086,7 @@ type JoinCallRequest struct {
 
 func (x *JoinCallRequest) Reset() {
 	*x = JoinCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[311]
+	mi := &file_stentor_v1_api_proto_msgTypes[313]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20982,7 +21098,7 @@ func (x *JoinCallRequest) String() string {
 func (*JoinCallRequest) ProtoMessage() {}
 
 func (x *JoinCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[311]
+	mi := &file_stentor_v1_api_proto_msgTypes[313]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20995,7 +21111,7 @@ func (x *JoinCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinCallRequest.ProtoReflect.Descriptor instead.
 func (*JoinCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{311}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{313}
 }
 
 func (x *JoinCallRequest) GetConversation() string {
@@ -21040,7 +21156,7 @@ type JoinCallResponse struct {
 
 func (x *JoinCallResponse) Reset() {
 	*x = JoinCallResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[312]
+	mi := &file_stentor_v1_api_proto_msgTypes[314]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21052,7 +21168,7 @@ func (x *JoinCallResponse) String() string {
 func (*JoinCallResponse) ProtoMessage() {}
 
 func (x *JoinCallResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[312]
+	mi := &file_stentor_v1_api_proto_msgTypes[314]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21065,7 +21181,7 @@ func (x *JoinCallResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinCallResponse.ProtoReflect.Descriptor instead.
 func (*JoinCallResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{312}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{314}
 }
 
 func (x *JoinCallResponse) GetCall() *CallState {
@@ -21122,7 +21238,7 @@ type IceServer struct {
 
 func (x *IceServer) Reset() {
 	*x = IceServer{}
-	mi := &file_stentor_v1_api_proto_msgTypes[313]
+	mi := &file_stentor_v1_api_proto_msgTypes[315]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21134,7 +21250,7 @@ func (x *IceServer) String() string {
 func (*IceServer) ProtoMessage() {}
 
 func (x *IceServer) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[313]
+	mi := &file_stentor_v1_api_proto_msgTypes[315]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21147,7 +21263,7 @@ func (x *IceServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IceServer.ProtoReflect.Descriptor instead.
 func (*IceServer) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{313}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{315}
 }
 
 func (x *IceServer) GetUrls() []string {
@@ -21181,7 +21297,7 @@ type LiveKitAccess struct {
 
 func (x *LiveKitAccess) Reset() {
 	*x = LiveKitAccess{}
-	mi := &file_stentor_v1_api_proto_msgTypes[314]
+	mi := &file_stentor_v1_api_proto_msgTypes[316]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21193,7 +21309,7 @@ func (x *LiveKitAccess) String() string {
 func (*LiveKitAccess) ProtoMessage() {}
 
 func (x *LiveKitAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[314]
+	mi := &file_stentor_v1_api_proto_msgTypes[316]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21206,7 +21322,7 @@ func (x *LiveKitAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveKitAccess.ProtoReflect.Descriptor instead.
 func (*LiveKitAccess) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{314}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{316}
 }
 
 func (x *LiveKitAccess) GetUrl() string {
@@ -21235,7 +21351,7 @@ type DeclineCallRequest struct {
 
 func (x *DeclineCallRequest) Reset() {
 	*x = DeclineCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[315]
+	mi := &file_stentor_v1_api_proto_msgTypes[317]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21247,7 +21363,7 @@ func (x *DeclineCallRequest) String() string {
 func (*DeclineCallRequest) ProtoMessage() {}
 
 func (x *DeclineCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[315]
+	mi := &file_stentor_v1_api_proto_msgTypes[317]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21260,7 +21376,7 @@ func (x *DeclineCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclineCallRequest.ProtoReflect.Descriptor instead.
 func (*DeclineCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{315}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{317}
 }
 
 func (x *DeclineCallRequest) GetConversation() string {
@@ -21297,7 +21413,7 @@ type LeaveCallRequest struct {
 
 func (x *LeaveCallRequest) Reset() {
 	*x = LeaveCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[316]
+	mi := &file_stentor_v1_api_proto_msgTypes[318]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21309,7 +21425,7 @@ func (x *LeaveCallRequest) String() string {
 func (*LeaveCallRequest) ProtoMessage() {}
 
 func (x *LeaveCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[316]
+	mi := &file_stentor_v1_api_proto_msgTypes[318]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21322,7 +21438,7 @@ func (x *LeaveCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveCallRequest.ProtoReflect.Descriptor instead.
 func (*LeaveCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{316}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{318}
 }
 
 func (x *LeaveCallRequest) GetConversation() string {
@@ -21364,7 +21480,7 @@ type EndCallRequest struct {
 
 func (x *EndCallRequest) Reset() {
 	*x = EndCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[317]
+	mi := &file_stentor_v1_api_proto_msgTypes[319]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21376,7 +21492,7 @@ func (x *EndCallRequest) String() string {
 func (*EndCallRequest) ProtoMessage() {}
 
 func (x *EndCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[317]
+	mi := &file_stentor_v1_api_proto_msgTypes[319]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21389,7 +21505,7 @@ func (x *EndCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndCallRequest.ProtoReflect.Descriptor instead.
 func (*EndCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{317}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{319}
 }
 
 func (x *EndCallRequest) GetConversation() string {
@@ -21419,7 +21535,7 @@ type RenewCallRequest struct {
 
 func (x *RenewCallRequest) Reset() {
 	*x = RenewCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[318]
+	mi := &file_stentor_v1_api_proto_msgTypes[320]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21431,7 +21547,7 @@ func (x *RenewCallRequest) String() string {
 func (*RenewCallRequest) ProtoMessage() {}
 
 func (x *RenewCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[318]
+	mi := &file_stentor_v1_api_proto_msgTypes[320]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21444,7 +21560,7 @@ func (x *RenewCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCallRequest.ProtoReflect.Descriptor instead.
 func (*RenewCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{318}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{320}
 }
 
 func (x *RenewCallRequest) GetConversation() string {
@@ -21484,7 +21600,7 @@ type GetCallRequest struct {
 
 func (x *GetCallRequest) Reset() {
 	*x = GetCallRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[319]
+	mi := &file_stentor_v1_api_proto_msgTypes[321]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21496,7 +21612,7 @@ func (x *GetCallRequest) String() string {
 func (*GetCallRequest) ProtoMessage() {}
 
 func (x *GetCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[319]
+	mi := &file_stentor_v1_api_proto_msgTypes[321]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21509,7 +21625,7 @@ func (x *GetCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCallRequest.ProtoReflect.Descriptor instead.
 func (*GetCallRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{319}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{321}
 }
 
 func (x *GetCallRequest) GetConversation() string {
@@ -21529,7 +21645,7 @@ type CallResponse struct {
 
 func (x *CallResponse) Reset() {
 	*x = CallResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[320]
+	mi := &file_stentor_v1_api_proto_msgTypes[322]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21541,7 +21657,7 @@ func (x *CallResponse) String() string {
 func (*CallResponse) ProtoMessage() {}
 
 func (x *CallResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[320]
+	mi := &file_stentor_v1_api_proto_msgTypes[322]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21554,7 +21670,7 @@ func (x *CallResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallResponse.ProtoReflect.Descriptor instead.
 func (*CallResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{320}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{322}
 }
 
 func (x *CallResponse) GetCall() *CallState {
@@ -21583,7 +21699,7 @@ type EnableEncryptionRequest struct {
 
 func (x *EnableEncryptionRequest) Reset() {
 	*x = EnableEncryptionRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[321]
+	mi := &file_stentor_v1_api_proto_msgTypes[323]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21595,7 +21711,7 @@ func (x *EnableEncryptionRequest) String() string {
 func (*EnableEncryptionRequest) ProtoMessage() {}
 
 func (x *EnableEncryptionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[321]
+	mi := &file_stentor_v1_api_proto_msgTypes[323]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21608,7 +21724,7 @@ func (x *EnableEncryptionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnableEncryptionRequest.ProtoReflect.Descriptor instead.
 func (*EnableEncryptionRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{321}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{323}
 }
 
 func (x *EnableEncryptionRequest) GetConversation() string {
@@ -21644,7 +21760,7 @@ type CommitRequest struct {
 
 func (x *CommitRequest) Reset() {
 	*x = CommitRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[322]
+	mi := &file_stentor_v1_api_proto_msgTypes[324]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21656,7 +21772,7 @@ func (x *CommitRequest) String() string {
 func (*CommitRequest) ProtoMessage() {}
 
 func (x *CommitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[322]
+	mi := &file_stentor_v1_api_proto_msgTypes[324]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21669,7 +21785,7 @@ func (x *CommitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRequest.ProtoReflect.Descriptor instead.
 func (*CommitRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{322}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{324}
 }
 
 func (x *CommitRequest) GetConversation() string {
@@ -21731,7 +21847,7 @@ type CommitResponse struct {
 
 func (x *CommitResponse) Reset() {
 	*x = CommitResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[323]
+	mi := &file_stentor_v1_api_proto_msgTypes[325]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21743,7 +21859,7 @@ func (x *CommitResponse) String() string {
 func (*CommitResponse) ProtoMessage() {}
 
 func (x *CommitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[323]
+	mi := &file_stentor_v1_api_proto_msgTypes[325]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21756,7 +21872,7 @@ func (x *CommitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitResponse.ProtoReflect.Descriptor instead.
 func (*CommitResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{323}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{325}
 }
 
 func (x *CommitResponse) GetSeq() uint64 {
@@ -21789,7 +21905,7 @@ type AnnotateRequest struct {
 
 func (x *AnnotateRequest) Reset() {
 	*x = AnnotateRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[324]
+	mi := &file_stentor_v1_api_proto_msgTypes[326]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21801,7 +21917,7 @@ func (x *AnnotateRequest) String() string {
 func (*AnnotateRequest) ProtoMessage() {}
 
 func (x *AnnotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[324]
+	mi := &file_stentor_v1_api_proto_msgTypes[326]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21814,7 +21930,7 @@ func (x *AnnotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnotateRequest.ProtoReflect.Descriptor instead.
 func (*AnnotateRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{324}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{326}
 }
 
 func (x *AnnotateRequest) GetConversation() string {
@@ -21872,7 +21988,7 @@ type GetGroupRequest struct {
 
 func (x *GetGroupRequest) Reset() {
 	*x = GetGroupRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[325]
+	mi := &file_stentor_v1_api_proto_msgTypes[327]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21884,7 +22000,7 @@ func (x *GetGroupRequest) String() string {
 func (*GetGroupRequest) ProtoMessage() {}
 
 func (x *GetGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[325]
+	mi := &file_stentor_v1_api_proto_msgTypes[327]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21897,7 +22013,7 @@ func (x *GetGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupRequest.ProtoReflect.Descriptor instead.
 func (*GetGroupRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{325}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{327}
 }
 
 func (x *GetGroupRequest) GetConversation() string {
@@ -21939,7 +22055,7 @@ type GetGroupResponse struct {
 
 func (x *GetGroupResponse) Reset() {
 	*x = GetGroupResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[326]
+	mi := &file_stentor_v1_api_proto_msgTypes[328]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21951,7 +22067,7 @@ func (x *GetGroupResponse) String() string {
 func (*GetGroupResponse) ProtoMessage() {}
 
 func (x *GetGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[326]
+	mi := &file_stentor_v1_api_proto_msgTypes[328]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21964,7 +22080,7 @@ func (x *GetGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGroupResponse.ProtoReflect.Descriptor instead.
 func (*GetGroupResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{326}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{328}
 }
 
 func (x *GetGroupResponse) GetEncryptedSeq() uint64 {
@@ -22042,7 +22158,7 @@ type WelcomeRequest struct {
 
 func (x *WelcomeRequest) Reset() {
 	*x = WelcomeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[327]
+	mi := &file_stentor_v1_api_proto_msgTypes[329]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22054,7 +22170,7 @@ func (x *WelcomeRequest) String() string {
 func (*WelcomeRequest) ProtoMessage() {}
 
 func (x *WelcomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[327]
+	mi := &file_stentor_v1_api_proto_msgTypes[329]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22067,7 +22183,7 @@ func (x *WelcomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WelcomeRequest.ProtoReflect.Descriptor instead.
 func (*WelcomeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{327}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{329}
 }
 
 func (x *WelcomeRequest) GetConversation() string {
@@ -22093,7 +22209,7 @@ type GetWelcomeResponse struct {
 
 func (x *GetWelcomeResponse) Reset() {
 	*x = GetWelcomeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[328]
+	mi := &file_stentor_v1_api_proto_msgTypes[330]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22105,7 +22221,7 @@ func (x *GetWelcomeResponse) String() string {
 func (*GetWelcomeResponse) ProtoMessage() {}
 
 func (x *GetWelcomeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[328]
+	mi := &file_stentor_v1_api_proto_msgTypes[330]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22118,7 +22234,7 @@ func (x *GetWelcomeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetWelcomeResponse.ProtoReflect.Descriptor instead.
 func (*GetWelcomeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{328}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{330}
 }
 
 func (x *GetWelcomeResponse) GetWelcome() []byte {
@@ -22136,7 +22252,7 @@ type ConfirmWelcomeResponse struct {
 
 func (x *ConfirmWelcomeResponse) Reset() {
 	*x = ConfirmWelcomeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[329]
+	mi := &file_stentor_v1_api_proto_msgTypes[331]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22148,7 +22264,7 @@ func (x *ConfirmWelcomeResponse) String() string {
 func (*ConfirmWelcomeResponse) ProtoMessage() {}
 
 func (x *ConfirmWelcomeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[329]
+	mi := &file_stentor_v1_api_proto_msgTypes[331]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22161,7 +22277,7 @@ func (x *ConfirmWelcomeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmWelcomeResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmWelcomeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{329}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{331}
 }
 
 type ListGroupKeysRequest struct {
@@ -22173,7 +22289,7 @@ type ListGroupKeysRequest struct {
 
 func (x *ListGroupKeysRequest) Reset() {
 	*x = ListGroupKeysRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[330]
+	mi := &file_stentor_v1_api_proto_msgTypes[332]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22185,7 +22301,7 @@ func (x *ListGroupKeysRequest) String() string {
 func (*ListGroupKeysRequest) ProtoMessage() {}
 
 func (x *ListGroupKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[330]
+	mi := &file_stentor_v1_api_proto_msgTypes[332]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22198,7 +22314,7 @@ func (x *ListGroupKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupKeysRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupKeysRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{330}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{332}
 }
 
 func (x *ListGroupKeysRequest) GetConversation() string {
@@ -22218,7 +22334,7 @@ type ListGroupKeysResponse struct {
 
 func (x *ListGroupKeysResponse) Reset() {
 	*x = ListGroupKeysResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[331]
+	mi := &file_stentor_v1_api_proto_msgTypes[333]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22230,7 +22346,7 @@ func (x *ListGroupKeysResponse) String() string {
 func (*ListGroupKeysResponse) ProtoMessage() {}
 
 func (x *ListGroupKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[331]
+	mi := &file_stentor_v1_api_proto_msgTypes[333]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22243,7 +22359,7 @@ func (x *ListGroupKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupKeysResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupKeysResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{331}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{333}
 }
 
 func (x *ListGroupKeysResponse) GetChanges() uint64 {
@@ -22271,7 +22387,7 @@ type UserKeys struct {
 
 func (x *UserKeys) Reset() {
 	*x = UserKeys{}
-	mi := &file_stentor_v1_api_proto_msgTypes[332]
+	mi := &file_stentor_v1_api_proto_msgTypes[334]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22283,7 +22399,7 @@ func (x *UserKeys) String() string {
 func (*UserKeys) ProtoMessage() {}
 
 func (x *UserKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[332]
+	mi := &file_stentor_v1_api_proto_msgTypes[334]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22296,7 +22412,7 @@ func (x *UserKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserKeys.ProtoReflect.Descriptor instead.
 func (*UserKeys) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{332}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{334}
 }
 
 func (x *UserKeys) GetUser() string {
@@ -22333,7 +22449,7 @@ type DeviceKey struct {
 
 func (x *DeviceKey) Reset() {
 	*x = DeviceKey{}
-	mi := &file_stentor_v1_api_proto_msgTypes[333]
+	mi := &file_stentor_v1_api_proto_msgTypes[335]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22345,7 +22461,7 @@ func (x *DeviceKey) String() string {
 func (*DeviceKey) ProtoMessage() {}
 
 func (x *DeviceKey) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[333]
+	mi := &file_stentor_v1_api_proto_msgTypes[335]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22358,7 +22474,7 @@ func (x *DeviceKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeviceKey.ProtoReflect.Descriptor instead.
 func (*DeviceKey) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{333}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{335}
 }
 
 func (x *DeviceKey) GetDevice() string {
@@ -22408,7 +22524,7 @@ type ClaimKeyPackagesRequest struct {
 
 func (x *ClaimKeyPackagesRequest) Reset() {
 	*x = ClaimKeyPackagesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[334]
+	mi := &file_stentor_v1_api_proto_msgTypes[336]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22420,7 +22536,7 @@ func (x *ClaimKeyPackagesRequest) String() string {
 func (*ClaimKeyPackagesRequest) ProtoMessage() {}
 
 func (x *ClaimKeyPackagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[334]
+	mi := &file_stentor_v1_api_proto_msgTypes[336]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22433,7 +22549,7 @@ func (x *ClaimKeyPackagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimKeyPackagesRequest.ProtoReflect.Descriptor instead.
 func (*ClaimKeyPackagesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{334}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{336}
 }
 
 func (x *ClaimKeyPackagesRequest) GetConversation() string {
@@ -22468,7 +22584,7 @@ type ClaimKeyPackagesResponse struct {
 
 func (x *ClaimKeyPackagesResponse) Reset() {
 	*x = ClaimKeyPackagesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[335]
+	mi := &file_stentor_v1_api_proto_msgTypes[337]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22480,7 +22596,7 @@ func (x *ClaimKeyPackagesResponse) String() string {
 func (*ClaimKeyPackagesResponse) ProtoMessage() {}
 
 func (x *ClaimKeyPackagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[335]
+	mi := &file_stentor_v1_api_proto_msgTypes[337]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22493,7 +22609,7 @@ func (x *ClaimKeyPackagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimKeyPackagesResponse.ProtoReflect.Descriptor instead.
 func (*ClaimKeyPackagesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{335}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{337}
 }
 
 func (x *ClaimKeyPackagesResponse) GetDevices() []*DeviceKeyPackage {
@@ -22514,7 +22630,7 @@ type DeviceKeyPackage struct {
 
 func (x *DeviceKeyPackage) Reset() {
 	*x = DeviceKeyPackage{}
-	mi := &file_stentor_v1_api_proto_msgTypes[336]
+	mi := &file_stentor_v1_api_proto_msgTypes[338]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22526,7 +22642,7 @@ func (x *DeviceKeyPackage) String() string {
 func (*DeviceKeyPackage) ProtoMessage() {}
 
 func (x *DeviceKeyPackage) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[336]
+	mi := &file_stentor_v1_api_proto_msgTypes[338]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22539,7 +22655,7 @@ func (x *DeviceKeyPackage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeviceKeyPackage.ProtoReflect.Descriptor instead.
 func (*DeviceKeyPackage) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{336}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{338}
 }
 
 func (x *DeviceKeyPackage) GetUser() string {
@@ -22572,7 +22688,7 @@ type GetKeysRequest struct {
 
 func (x *GetKeysRequest) Reset() {
 	*x = GetKeysRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[337]
+	mi := &file_stentor_v1_api_proto_msgTypes[339]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22584,7 +22700,7 @@ func (x *GetKeysRequest) String() string {
 func (*GetKeysRequest) ProtoMessage() {}
 
 func (x *GetKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[337]
+	mi := &file_stentor_v1_api_proto_msgTypes[339]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22597,7 +22713,7 @@ func (x *GetKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKeysRequest.ProtoReflect.Descriptor instead.
 func (*GetKeysRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{337}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{339}
 }
 
 func (x *GetKeysRequest) GetUser() string {
@@ -22620,7 +22736,7 @@ type GetKeysResponse struct {
 
 func (x *GetKeysResponse) Reset() {
 	*x = GetKeysResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[338]
+	mi := &file_stentor_v1_api_proto_msgTypes[340]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22632,7 +22748,7 @@ func (x *GetKeysResponse) String() string {
 func (*GetKeysResponse) ProtoMessage() {}
 
 func (x *GetKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[338]
+	mi := &file_stentor_v1_api_proto_msgTypes[340]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22645,7 +22761,7 @@ func (x *GetKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKeysResponse.ProtoReflect.Descriptor instead.
 func (*GetKeysResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{338}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{340}
 }
 
 func (x *GetKeysResponse) GetKeys() *UserKeys {
@@ -22693,7 +22809,7 @@ type PublishKeysRequest struct {
 
 func (x *PublishKeysRequest) Reset() {
 	*x = PublishKeysRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[339]
+	mi := &file_stentor_v1_api_proto_msgTypes[341]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22705,7 +22821,7 @@ func (x *PublishKeysRequest) String() string {
 func (*PublishKeysRequest) ProtoMessage() {}
 
 func (x *PublishKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[339]
+	mi := &file_stentor_v1_api_proto_msgTypes[341]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22718,7 +22834,7 @@ func (x *PublishKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishKeysRequest.ProtoReflect.Descriptor instead.
 func (*PublishKeysRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{339}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{341}
 }
 
 func (x *PublishKeysRequest) GetExpectUserKey() []byte {
@@ -22771,7 +22887,7 @@ type PublishKeysResponse struct {
 
 func (x *PublishKeysResponse) Reset() {
 	*x = PublishKeysResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[340]
+	mi := &file_stentor_v1_api_proto_msgTypes[342]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22783,7 +22899,7 @@ func (x *PublishKeysResponse) String() string {
 func (*PublishKeysResponse) ProtoMessage() {}
 
 func (x *PublishKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[340]
+	mi := &file_stentor_v1_api_proto_msgTypes[342]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22796,7 +22912,7 @@ func (x *PublishKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishKeysResponse.ProtoReflect.Descriptor instead.
 func (*PublishKeysResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{340}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{342}
 }
 
 // Refused with WRONG_USER_KEY, UNKNOWN_DEVICE (no such device awaits approval), or BODY_TOO_LARGE above 1 KiB. Secrets for the
@@ -22812,7 +22928,7 @@ type ShareSecretsRequest struct {
 
 func (x *ShareSecretsRequest) Reset() {
 	*x = ShareSecretsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[341]
+	mi := &file_stentor_v1_api_proto_msgTypes[343]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22824,7 +22940,7 @@ func (x *ShareSecretsRequest) String() string {
 func (*ShareSecretsRequest) ProtoMessage() {}
 
 func (x *ShareSecretsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[341]
+	mi := &file_stentor_v1_api_proto_msgTypes[343]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22837,7 +22953,7 @@ func (x *ShareSecretsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareSecretsRequest.ProtoReflect.Descriptor instead.
 func (*ShareSecretsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{341}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{343}
 }
 
 func (x *ShareSecretsRequest) GetExpectUserKey() []byte {
@@ -22869,7 +22985,7 @@ type ShareSecretsResponse struct {
 
 func (x *ShareSecretsResponse) Reset() {
 	*x = ShareSecretsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[342]
+	mi := &file_stentor_v1_api_proto_msgTypes[344]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22881,7 +22997,7 @@ func (x *ShareSecretsResponse) String() string {
 func (*ShareSecretsResponse) ProtoMessage() {}
 
 func (x *ShareSecretsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[342]
+	mi := &file_stentor_v1_api_proto_msgTypes[344]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22894,7 +23010,7 @@ func (x *ShareSecretsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareSecretsResponse.ProtoReflect.Descriptor instead.
 func (*ShareSecretsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{342}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{344}
 }
 
 // Refused with WRONG_USER_KEY, BODY_TOO_LARGE above 256 KiB, or ARCHIVE_FULL above 64 MiB or 20,000 parts.
@@ -22909,7 +23025,7 @@ type PutArchivePartRequest struct {
 
 func (x *PutArchivePartRequest) Reset() {
 	*x = PutArchivePartRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[343]
+	mi := &file_stentor_v1_api_proto_msgTypes[345]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22921,7 +23037,7 @@ func (x *PutArchivePartRequest) String() string {
 func (*PutArchivePartRequest) ProtoMessage() {}
 
 func (x *PutArchivePartRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[343]
+	mi := &file_stentor_v1_api_proto_msgTypes[345]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22934,7 +23050,7 @@ func (x *PutArchivePartRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutArchivePartRequest.ProtoReflect.Descriptor instead.
 func (*PutArchivePartRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{343}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{345}
 }
 
 func (x *PutArchivePartRequest) GetExpectUserKey() []byte {
@@ -22966,7 +23082,7 @@ type PutArchivePartResponse struct {
 
 func (x *PutArchivePartResponse) Reset() {
 	*x = PutArchivePartResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[344]
+	mi := &file_stentor_v1_api_proto_msgTypes[346]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22978,7 +23094,7 @@ func (x *PutArchivePartResponse) String() string {
 func (*PutArchivePartResponse) ProtoMessage() {}
 
 func (x *PutArchivePartResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[344]
+	mi := &file_stentor_v1_api_proto_msgTypes[346]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22991,7 +23107,7 @@ func (x *PutArchivePartResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutArchivePartResponse.ProtoReflect.Descriptor instead.
 func (*PutArchivePartResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{344}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{346}
 }
 
 type ListArchivePartsRequest struct {
@@ -23003,7 +23119,7 @@ type ListArchivePartsRequest struct {
 
 func (x *ListArchivePartsRequest) Reset() {
 	*x = ListArchivePartsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[345]
+	mi := &file_stentor_v1_api_proto_msgTypes[347]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23015,7 +23131,7 @@ func (x *ListArchivePartsRequest) String() string {
 func (*ListArchivePartsRequest) ProtoMessage() {}
 
 func (x *ListArchivePartsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[345]
+	mi := &file_stentor_v1_api_proto_msgTypes[347]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23028,7 +23144,7 @@ func (x *ListArchivePartsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListArchivePartsRequest.ProtoReflect.Descriptor instead.
 func (*ListArchivePartsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{345}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{347}
 }
 
 func (x *ListArchivePartsRequest) GetAfter() []byte {
@@ -23048,7 +23164,7 @@ type ListArchivePartsResponse struct {
 
 func (x *ListArchivePartsResponse) Reset() {
 	*x = ListArchivePartsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[346]
+	mi := &file_stentor_v1_api_proto_msgTypes[348]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23060,7 +23176,7 @@ func (x *ListArchivePartsResponse) String() string {
 func (*ListArchivePartsResponse) ProtoMessage() {}
 
 func (x *ListArchivePartsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[346]
+	mi := &file_stentor_v1_api_proto_msgTypes[348]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23073,7 +23189,7 @@ func (x *ListArchivePartsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListArchivePartsResponse.ProtoReflect.Descriptor instead.
 func (*ListArchivePartsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{346}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{348}
 }
 
 func (x *ListArchivePartsResponse) GetParts() []*ArchivePart {
@@ -23100,7 +23216,7 @@ type ArchivePart struct {
 
 func (x *ArchivePart) Reset() {
 	*x = ArchivePart{}
-	mi := &file_stentor_v1_api_proto_msgTypes[347]
+	mi := &file_stentor_v1_api_proto_msgTypes[349]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23112,7 +23228,7 @@ func (x *ArchivePart) String() string {
 func (*ArchivePart) ProtoMessage() {}
 
 func (x *ArchivePart) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[347]
+	mi := &file_stentor_v1_api_proto_msgTypes[349]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23125,7 +23241,7 @@ func (x *ArchivePart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchivePart.ProtoReflect.Descriptor instead.
 func (*ArchivePart) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{347}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{349}
 }
 
 func (x *ArchivePart) GetId() []byte {
@@ -23151,7 +23267,7 @@ type GetArchivePartRequest struct {
 
 func (x *GetArchivePartRequest) Reset() {
 	*x = GetArchivePartRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[348]
+	mi := &file_stentor_v1_api_proto_msgTypes[350]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23163,7 +23279,7 @@ func (x *GetArchivePartRequest) String() string {
 func (*GetArchivePartRequest) ProtoMessage() {}
 
 func (x *GetArchivePartRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[348]
+	mi := &file_stentor_v1_api_proto_msgTypes[350]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23176,7 +23292,7 @@ func (x *GetArchivePartRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetArchivePartRequest.ProtoReflect.Descriptor instead.
 func (*GetArchivePartRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{348}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{350}
 }
 
 func (x *GetArchivePartRequest) GetId() []byte {
@@ -23195,7 +23311,7 @@ type GetArchivePartResponse struct {
 
 func (x *GetArchivePartResponse) Reset() {
 	*x = GetArchivePartResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[349]
+	mi := &file_stentor_v1_api_proto_msgTypes[351]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23207,7 +23323,7 @@ func (x *GetArchivePartResponse) String() string {
 func (*GetArchivePartResponse) ProtoMessage() {}
 
 func (x *GetArchivePartResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[349]
+	mi := &file_stentor_v1_api_proto_msgTypes[351]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23220,7 +23336,7 @@ func (x *GetArchivePartResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetArchivePartResponse.ProtoReflect.Descriptor instead.
 func (*GetArchivePartResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{349}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{351}
 }
 
 func (x *GetArchivePartResponse) GetData() []byte {
@@ -23240,7 +23356,7 @@ type ListExpiredCommitsRequest struct {
 
 func (x *ListExpiredCommitsRequest) Reset() {
 	*x = ListExpiredCommitsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[350]
+	mi := &file_stentor_v1_api_proto_msgTypes[352]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23252,7 +23368,7 @@ func (x *ListExpiredCommitsRequest) String() string {
 func (*ListExpiredCommitsRequest) ProtoMessage() {}
 
 func (x *ListExpiredCommitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[350]
+	mi := &file_stentor_v1_api_proto_msgTypes[352]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23265,7 +23381,7 @@ func (x *ListExpiredCommitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListExpiredCommitsRequest.ProtoReflect.Descriptor instead.
 func (*ListExpiredCommitsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{350}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{352}
 }
 
 func (x *ListExpiredCommitsRequest) GetConversation() string {
@@ -23292,7 +23408,7 @@ type ListExpiredCommitsResponse struct {
 
 func (x *ListExpiredCommitsResponse) Reset() {
 	*x = ListExpiredCommitsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[351]
+	mi := &file_stentor_v1_api_proto_msgTypes[353]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23304,7 +23420,7 @@ func (x *ListExpiredCommitsResponse) String() string {
 func (*ListExpiredCommitsResponse) ProtoMessage() {}
 
 func (x *ListExpiredCommitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[351]
+	mi := &file_stentor_v1_api_proto_msgTypes[353]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23317,7 +23433,7 @@ func (x *ListExpiredCommitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListExpiredCommitsResponse.ProtoReflect.Descriptor instead.
 func (*ListExpiredCommitsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{351}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{353}
 }
 
 func (x *ListExpiredCommitsResponse) GetCommits() []*ExpiredCommit {
@@ -23338,7 +23454,7 @@ type ExpiredCommit struct {
 
 func (x *ExpiredCommit) Reset() {
 	*x = ExpiredCommit{}
-	mi := &file_stentor_v1_api_proto_msgTypes[352]
+	mi := &file_stentor_v1_api_proto_msgTypes[354]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23350,7 +23466,7 @@ func (x *ExpiredCommit) String() string {
 func (*ExpiredCommit) ProtoMessage() {}
 
 func (x *ExpiredCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[352]
+	mi := &file_stentor_v1_api_proto_msgTypes[354]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23363,7 +23479,7 @@ func (x *ExpiredCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiredCommit.ProtoReflect.Descriptor instead.
 func (*ExpiredCommit) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{352}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{354}
 }
 
 func (x *ExpiredCommit) GetEpoch() uint64 {
@@ -23396,7 +23512,7 @@ type GetDeletionRequest struct {
 
 func (x *GetDeletionRequest) Reset() {
 	*x = GetDeletionRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[353]
+	mi := &file_stentor_v1_api_proto_msgTypes[355]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23408,7 +23524,7 @@ func (x *GetDeletionRequest) String() string {
 func (*GetDeletionRequest) ProtoMessage() {}
 
 func (x *GetDeletionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[353]
+	mi := &file_stentor_v1_api_proto_msgTypes[355]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23421,7 +23537,7 @@ func (x *GetDeletionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDeletionRequest.ProtoReflect.Descriptor instead.
 func (*GetDeletionRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{353}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{355}
 }
 
 func (x *GetDeletionRequest) GetConversation() string {
@@ -23440,7 +23556,7 @@ type GetDeletionResponse struct {
 
 func (x *GetDeletionResponse) Reset() {
 	*x = GetDeletionResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[354]
+	mi := &file_stentor_v1_api_proto_msgTypes[356]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23452,7 +23568,7 @@ func (x *GetDeletionResponse) String() string {
 func (*GetDeletionResponse) ProtoMessage() {}
 
 func (x *GetDeletionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[354]
+	mi := &file_stentor_v1_api_proto_msgTypes[356]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23465,7 +23581,7 @@ func (x *GetDeletionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDeletionResponse.ProtoReflect.Descriptor instead.
 func (*GetDeletionResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{354}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{356}
 }
 
 func (x *GetDeletionResponse) GetDeleted() bool {
@@ -23490,7 +23606,7 @@ type ReportMissingRequest struct {
 
 func (x *ReportMissingRequest) Reset() {
 	*x = ReportMissingRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[355]
+	mi := &file_stentor_v1_api_proto_msgTypes[357]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23502,7 +23618,7 @@ func (x *ReportMissingRequest) String() string {
 func (*ReportMissingRequest) ProtoMessage() {}
 
 func (x *ReportMissingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[355]
+	mi := &file_stentor_v1_api_proto_msgTypes[357]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23515,7 +23631,7 @@ func (x *ReportMissingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMissingRequest.ProtoReflect.Descriptor instead.
 func (*ReportMissingRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{355}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{357}
 }
 
 func (x *ReportMissingRequest) GetConversation() string {
@@ -23554,7 +23670,7 @@ type ReportMissingResponse struct {
 
 func (x *ReportMissingResponse) Reset() {
 	*x = ReportMissingResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[356]
+	mi := &file_stentor_v1_api_proto_msgTypes[358]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23566,7 +23682,7 @@ func (x *ReportMissingResponse) String() string {
 func (*ReportMissingResponse) ProtoMessage() {}
 
 func (x *ReportMissingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[356]
+	mi := &file_stentor_v1_api_proto_msgTypes[358]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23579,7 +23695,7 @@ func (x *ReportMissingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMissingResponse.ProtoReflect.Descriptor instead.
 func (*ReportMissingResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{356}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{358}
 }
 
 // Needs a device (UNKNOWN_DEVICE). Refused with NOT_ENCRYPTED, or MALFORMED above 1,000 senders or 2,000 ranges. A user has
@@ -23598,7 +23714,7 @@ type AskResendRequest struct {
 
 func (x *AskResendRequest) Reset() {
 	*x = AskResendRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[357]
+	mi := &file_stentor_v1_api_proto_msgTypes[359]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23610,7 +23726,7 @@ func (x *AskResendRequest) String() string {
 func (*AskResendRequest) ProtoMessage() {}
 
 func (x *AskResendRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[357]
+	mi := &file_stentor_v1_api_proto_msgTypes[359]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23623,7 +23739,7 @@ func (x *AskResendRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskResendRequest.ProtoReflect.Descriptor instead.
 func (*AskResendRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{357}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{359}
 }
 
 func (x *AskResendRequest) GetConversation() string {
@@ -23678,7 +23794,7 @@ type WantedEvents struct {
 
 func (x *WantedEvents) Reset() {
 	*x = WantedEvents{}
-	mi := &file_stentor_v1_api_proto_msgTypes[358]
+	mi := &file_stentor_v1_api_proto_msgTypes[360]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23690,7 +23806,7 @@ func (x *WantedEvents) String() string {
 func (*WantedEvents) ProtoMessage() {}
 
 func (x *WantedEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[358]
+	mi := &file_stentor_v1_api_proto_msgTypes[360]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23703,7 +23819,7 @@ func (x *WantedEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WantedEvents.ProtoReflect.Descriptor instead.
 func (*WantedEvents) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{358}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{360}
 }
 
 func (x *WantedEvents) GetSender() string {
@@ -23728,7 +23844,7 @@ type AskResendResponse struct {
 
 func (x *AskResendResponse) Reset() {
 	*x = AskResendResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[359]
+	mi := &file_stentor_v1_api_proto_msgTypes[361]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23740,7 +23856,7 @@ func (x *AskResendResponse) String() string {
 func (*AskResendResponse) ProtoMessage() {}
 
 func (x *AskResendResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[359]
+	mi := &file_stentor_v1_api_proto_msgTypes[361]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23753,7 +23869,7 @@ func (x *AskResendResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskResendResponse.ProtoReflect.Descriptor instead.
 func (*AskResendResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{359}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{361}
 }
 
 // A device that follows its user's conversations gets ViewChanged with each notice.
@@ -23767,7 +23883,7 @@ type ListResendNoticesRequest struct {
 
 func (x *ListResendNoticesRequest) Reset() {
 	*x = ListResendNoticesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[360]
+	mi := &file_stentor_v1_api_proto_msgTypes[362]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23779,7 +23895,7 @@ func (x *ListResendNoticesRequest) String() string {
 func (*ListResendNoticesRequest) ProtoMessage() {}
 
 func (x *ListResendNoticesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[360]
+	mi := &file_stentor_v1_api_proto_msgTypes[362]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23792,7 +23908,7 @@ func (x *ListResendNoticesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResendNoticesRequest.ProtoReflect.Descriptor instead.
 func (*ListResendNoticesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{360}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{362}
 }
 
 func (x *ListResendNoticesRequest) GetAfterSeq() uint64 {
@@ -23820,7 +23936,7 @@ type ListResendNoticesResponse struct {
 
 func (x *ListResendNoticesResponse) Reset() {
 	*x = ListResendNoticesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[361]
+	mi := &file_stentor_v1_api_proto_msgTypes[363]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23832,7 +23948,7 @@ func (x *ListResendNoticesResponse) String() string {
 func (*ListResendNoticesResponse) ProtoMessage() {}
 
 func (x *ListResendNoticesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[361]
+	mi := &file_stentor_v1_api_proto_msgTypes[363]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23845,7 +23961,7 @@ func (x *ListResendNoticesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResendNoticesResponse.ProtoReflect.Descriptor instead.
 func (*ListResendNoticesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{361}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{363}
 }
 
 func (x *ListResendNoticesResponse) GetConversations() []string {
@@ -23879,7 +23995,7 @@ type ListResendRequestsRequest struct {
 
 func (x *ListResendRequestsRequest) Reset() {
 	*x = ListResendRequestsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[362]
+	mi := &file_stentor_v1_api_proto_msgTypes[364]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23891,7 +24007,7 @@ func (x *ListResendRequestsRequest) String() string {
 func (*ListResendRequestsRequest) ProtoMessage() {}
 
 func (x *ListResendRequestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[362]
+	mi := &file_stentor_v1_api_proto_msgTypes[364]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23904,7 +24020,7 @@ func (x *ListResendRequestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResendRequestsRequest.ProtoReflect.Descriptor instead.
 func (*ListResendRequestsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{362}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{364}
 }
 
 func (x *ListResendRequestsRequest) GetConversation() string {
@@ -23931,7 +24047,7 @@ type ListResendRequestsResponse struct {
 
 func (x *ListResendRequestsResponse) Reset() {
 	*x = ListResendRequestsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[363]
+	mi := &file_stentor_v1_api_proto_msgTypes[365]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23943,7 +24059,7 @@ func (x *ListResendRequestsResponse) String() string {
 func (*ListResendRequestsResponse) ProtoMessage() {}
 
 func (x *ListResendRequestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[363]
+	mi := &file_stentor_v1_api_proto_msgTypes[365]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23956,7 +24072,7 @@ func (x *ListResendRequestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResendRequestsResponse.ProtoReflect.Descriptor instead.
 func (*ListResendRequestsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{363}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{365}
 }
 
 func (x *ListResendRequestsResponse) GetRequests() []*ResendRequest {
@@ -23986,7 +24102,7 @@ type ResendRequest struct {
 
 func (x *ResendRequest) Reset() {
 	*x = ResendRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[364]
+	mi := &file_stentor_v1_api_proto_msgTypes[366]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23998,7 +24114,7 @@ func (x *ResendRequest) String() string {
 func (*ResendRequest) ProtoMessage() {}
 
 func (x *ResendRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[364]
+	mi := &file_stentor_v1_api_proto_msgTypes[366]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24011,7 +24127,7 @@ func (x *ResendRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResendRequest.ProtoReflect.Descriptor instead.
 func (*ResendRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{364}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{366}
 }
 
 func (x *ResendRequest) GetUser() string {
@@ -24064,7 +24180,7 @@ type PutCopiesRequest struct {
 
 func (x *PutCopiesRequest) Reset() {
 	*x = PutCopiesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[365]
+	mi := &file_stentor_v1_api_proto_msgTypes[367]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24076,7 +24192,7 @@ func (x *PutCopiesRequest) String() string {
 func (*PutCopiesRequest) ProtoMessage() {}
 
 func (x *PutCopiesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[365]
+	mi := &file_stentor_v1_api_proto_msgTypes[367]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24089,7 +24205,7 @@ func (x *PutCopiesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutCopiesRequest.ProtoReflect.Descriptor instead.
 func (*PutCopiesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{365}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{367}
 }
 
 func (x *PutCopiesRequest) GetConversation() string {
@@ -24137,7 +24253,7 @@ type EventCopy struct {
 
 func (x *EventCopy) Reset() {
 	*x = EventCopy{}
-	mi := &file_stentor_v1_api_proto_msgTypes[366]
+	mi := &file_stentor_v1_api_proto_msgTypes[368]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24149,7 +24265,7 @@ func (x *EventCopy) String() string {
 func (*EventCopy) ProtoMessage() {}
 
 func (x *EventCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[366]
+	mi := &file_stentor_v1_api_proto_msgTypes[368]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24162,7 +24278,7 @@ func (x *EventCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventCopy.ProtoReflect.Descriptor instead.
 func (*EventCopy) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{366}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{368}
 }
 
 func (x *EventCopy) GetSeq() uint64 {
@@ -24187,7 +24303,7 @@ type PutCopiesResponse struct {
 
 func (x *PutCopiesResponse) Reset() {
 	*x = PutCopiesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[367]
+	mi := &file_stentor_v1_api_proto_msgTypes[369]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24199,7 +24315,7 @@ func (x *PutCopiesResponse) String() string {
 func (*PutCopiesResponse) ProtoMessage() {}
 
 func (x *PutCopiesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[367]
+	mi := &file_stentor_v1_api_proto_msgTypes[369]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24212,7 +24328,7 @@ func (x *PutCopiesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutCopiesResponse.ProtoReflect.Descriptor instead.
 func (*PutCopiesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{367}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{369}
 }
 
 type GetCopiesRequest struct {
@@ -24224,7 +24340,7 @@ type GetCopiesRequest struct {
 
 func (x *GetCopiesRequest) Reset() {
 	*x = GetCopiesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[368]
+	mi := &file_stentor_v1_api_proto_msgTypes[370]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24236,7 +24352,7 @@ func (x *GetCopiesRequest) String() string {
 func (*GetCopiesRequest) ProtoMessage() {}
 
 func (x *GetCopiesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[368]
+	mi := &file_stentor_v1_api_proto_msgTypes[370]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24249,7 +24365,7 @@ func (x *GetCopiesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCopiesRequest.ProtoReflect.Descriptor instead.
 func (*GetCopiesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{368}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{370}
 }
 
 func (x *GetCopiesRequest) GetConversation() string {
@@ -24271,7 +24387,7 @@ type GetCopiesResponse struct {
 
 func (x *GetCopiesResponse) Reset() {
 	*x = GetCopiesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[369]
+	mi := &file_stentor_v1_api_proto_msgTypes[371]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24283,7 +24399,7 @@ func (x *GetCopiesResponse) String() string {
 func (*GetCopiesResponse) ProtoMessage() {}
 
 func (x *GetCopiesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[369]
+	mi := &file_stentor_v1_api_proto_msgTypes[371]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24296,7 +24412,7 @@ func (x *GetCopiesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCopiesResponse.ProtoReflect.Descriptor instead.
 func (*GetCopiesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{369}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{371}
 }
 
 func (x *GetCopiesResponse) GetBatches() []*CopyBatch {
@@ -24337,7 +24453,7 @@ type CopyBatch struct {
 
 func (x *CopyBatch) Reset() {
 	*x = CopyBatch{}
-	mi := &file_stentor_v1_api_proto_msgTypes[370]
+	mi := &file_stentor_v1_api_proto_msgTypes[372]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24349,7 +24465,7 @@ func (x *CopyBatch) String() string {
 func (*CopyBatch) ProtoMessage() {}
 
 func (x *CopyBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[370]
+	mi := &file_stentor_v1_api_proto_msgTypes[372]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24362,7 +24478,7 @@ func (x *CopyBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyBatch.ProtoReflect.Descriptor instead.
 func (*CopyBatch) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{370}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{372}
 }
 
 func (x *CopyBatch) GetId() uint64 {
@@ -24394,7 +24510,7 @@ type Bot struct {
 
 func (x *Bot) Reset() {
 	*x = Bot{}
-	mi := &file_stentor_v1_api_proto_msgTypes[371]
+	mi := &file_stentor_v1_api_proto_msgTypes[373]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24406,7 +24522,7 @@ func (x *Bot) String() string {
 func (*Bot) ProtoMessage() {}
 
 func (x *Bot) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[371]
+	mi := &file_stentor_v1_api_proto_msgTypes[373]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24419,7 +24535,7 @@ func (x *Bot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bot.ProtoReflect.Descriptor instead.
 func (*Bot) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{371}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{373}
 }
 
 func (x *Bot) GetUser() string {
@@ -24485,7 +24601,7 @@ type CreateBotRequest struct {
 
 func (x *CreateBotRequest) Reset() {
 	*x = CreateBotRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[372]
+	mi := &file_stentor_v1_api_proto_msgTypes[374]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24497,7 +24613,7 @@ func (x *CreateBotRequest) String() string {
 func (*CreateBotRequest) ProtoMessage() {}
 
 func (x *CreateBotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[372]
+	mi := &file_stentor_v1_api_proto_msgTypes[374]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24510,7 +24626,7 @@ func (x *CreateBotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateBotRequest.ProtoReflect.Descriptor instead.
 func (*CreateBotRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{372}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{374}
 }
 
 func (x *CreateBotRequest) GetUser() string {
@@ -24558,7 +24674,7 @@ type BotWithToken struct {
 
 func (x *BotWithToken) Reset() {
 	*x = BotWithToken{}
-	mi := &file_stentor_v1_api_proto_msgTypes[373]
+	mi := &file_stentor_v1_api_proto_msgTypes[375]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24570,7 +24686,7 @@ func (x *BotWithToken) String() string {
 func (*BotWithToken) ProtoMessage() {}
 
 func (x *BotWithToken) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[373]
+	mi := &file_stentor_v1_api_proto_msgTypes[375]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24583,7 +24699,7 @@ func (x *BotWithToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotWithToken.ProtoReflect.Descriptor instead.
 func (*BotWithToken) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{373}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{375}
 }
 
 func (x *BotWithToken) GetBot() *Bot {
@@ -24609,7 +24725,7 @@ type ListBotsRequest struct {
 
 func (x *ListBotsRequest) Reset() {
 	*x = ListBotsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[374]
+	mi := &file_stentor_v1_api_proto_msgTypes[376]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24621,7 +24737,7 @@ func (x *ListBotsRequest) String() string {
 func (*ListBotsRequest) ProtoMessage() {}
 
 func (x *ListBotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[374]
+	mi := &file_stentor_v1_api_proto_msgTypes[376]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24634,7 +24750,7 @@ func (x *ListBotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBotsRequest.ProtoReflect.Descriptor instead.
 func (*ListBotsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{374}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{376}
 }
 
 func (x *ListBotsRequest) GetWithInboxes() bool {
@@ -24654,7 +24770,7 @@ type ListBotsResponse struct {
 
 func (x *ListBotsResponse) Reset() {
 	*x = ListBotsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[375]
+	mi := &file_stentor_v1_api_proto_msgTypes[377]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24666,7 +24782,7 @@ func (x *ListBotsResponse) String() string {
 func (*ListBotsResponse) ProtoMessage() {}
 
 func (x *ListBotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[375]
+	mi := &file_stentor_v1_api_proto_msgTypes[377]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24679,7 +24795,7 @@ func (x *ListBotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBotsResponse.ProtoReflect.Descriptor instead.
 func (*ListBotsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{375}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{377}
 }
 
 func (x *ListBotsResponse) GetBots() []*Bot {
@@ -24710,7 +24826,7 @@ type UpdateBotRequest struct {
 
 func (x *UpdateBotRequest) Reset() {
 	*x = UpdateBotRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[376]
+	mi := &file_stentor_v1_api_proto_msgTypes[378]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24722,7 +24838,7 @@ func (x *UpdateBotRequest) String() string {
 func (*UpdateBotRequest) ProtoMessage() {}
 
 func (x *UpdateBotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[376]
+	mi := &file_stentor_v1_api_proto_msgTypes[378]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24735,7 +24851,7 @@ func (x *UpdateBotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateBotRequest.ProtoReflect.Descriptor instead.
 func (*UpdateBotRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{376}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{378}
 }
 
 func (x *UpdateBotRequest) GetUser() string {
@@ -24783,7 +24899,7 @@ type ReplaceBotTokenRequest struct {
 
 func (x *ReplaceBotTokenRequest) Reset() {
 	*x = ReplaceBotTokenRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[377]
+	mi := &file_stentor_v1_api_proto_msgTypes[379]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24795,7 +24911,7 @@ func (x *ReplaceBotTokenRequest) String() string {
 func (*ReplaceBotTokenRequest) ProtoMessage() {}
 
 func (x *ReplaceBotTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[377]
+	mi := &file_stentor_v1_api_proto_msgTypes[379]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24808,7 +24924,7 @@ func (x *ReplaceBotTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceBotTokenRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceBotTokenRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{377}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{379}
 }
 
 func (x *ReplaceBotTokenRequest) GetUser() string {
@@ -24834,7 +24950,7 @@ type RemoveBotRequest struct {
 
 func (x *RemoveBotRequest) Reset() {
 	*x = RemoveBotRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[378]
+	mi := &file_stentor_v1_api_proto_msgTypes[380]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24846,7 +24962,7 @@ func (x *RemoveBotRequest) String() string {
 func (*RemoveBotRequest) ProtoMessage() {}
 
 func (x *RemoveBotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[378]
+	mi := &file_stentor_v1_api_proto_msgTypes[380]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24859,7 +24975,7 @@ func (x *RemoveBotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveBotRequest.ProtoReflect.Descriptor instead.
 func (*RemoveBotRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{378}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{380}
 }
 
 func (x *RemoveBotRequest) GetUser() string {
@@ -24877,7 +24993,7 @@ type RemoveBotResponse struct {
 
 func (x *RemoveBotResponse) Reset() {
 	*x = RemoveBotResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[379]
+	mi := &file_stentor_v1_api_proto_msgTypes[381]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24889,7 +25005,7 @@ func (x *RemoveBotResponse) String() string {
 func (*RemoveBotResponse) ProtoMessage() {}
 
 func (x *RemoveBotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[379]
+	mi := &file_stentor_v1_api_proto_msgTypes[381]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24902,7 +25018,7 @@ func (x *RemoveBotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveBotResponse.ProtoReflect.Descriptor instead.
 func (*RemoveBotResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{379}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{381}
 }
 
 // Refused with UNKNOWN_BOT, or with NOT_A_PARTICIPANT unless the bot is in the conversation.
@@ -24916,7 +25032,7 @@ type GetBotAddressRequest struct {
 
 func (x *GetBotAddressRequest) Reset() {
 	*x = GetBotAddressRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[380]
+	mi := &file_stentor_v1_api_proto_msgTypes[382]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24928,7 +25044,7 @@ func (x *GetBotAddressRequest) String() string {
 func (*GetBotAddressRequest) ProtoMessage() {}
 
 func (x *GetBotAddressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[380]
+	mi := &file_stentor_v1_api_proto_msgTypes[382]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24941,7 +25057,7 @@ func (x *GetBotAddressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBotAddressRequest.ProtoReflect.Descriptor instead.
 func (*GetBotAddressRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{380}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{382}
 }
 
 func (x *GetBotAddressRequest) GetUser() string {
@@ -24968,7 +25084,7 @@ type BotAddress struct {
 
 func (x *BotAddress) Reset() {
 	*x = BotAddress{}
-	mi := &file_stentor_v1_api_proto_msgTypes[381]
+	mi := &file_stentor_v1_api_proto_msgTypes[383]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24980,7 +25096,7 @@ func (x *BotAddress) String() string {
 func (*BotAddress) ProtoMessage() {}
 
 func (x *BotAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[381]
+	mi := &file_stentor_v1_api_proto_msgTypes[383]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24993,7 +25109,7 @@ func (x *BotAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotAddress.ProtoReflect.Descriptor instead.
 func (*BotAddress) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{381}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{383}
 }
 
 func (x *BotAddress) GetSlackPath() string {
@@ -25022,7 +25138,7 @@ type BotInbox struct {
 
 func (x *BotInbox) Reset() {
 	*x = BotInbox{}
-	mi := &file_stentor_v1_api_proto_msgTypes[382]
+	mi := &file_stentor_v1_api_proto_msgTypes[384]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25034,7 +25150,7 @@ func (x *BotInbox) String() string {
 func (*BotInbox) ProtoMessage() {}
 
 func (x *BotInbox) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[382]
+	mi := &file_stentor_v1_api_proto_msgTypes[384]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25047,7 +25163,7 @@ func (x *BotInbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotInbox.ProtoReflect.Descriptor instead.
 func (*BotInbox) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{382}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{384}
 }
 
 func (x *BotInbox) GetPending() uint64 {
@@ -25089,7 +25205,7 @@ type BotCommand struct {
 
 func (x *BotCommand) Reset() {
 	*x = BotCommand{}
-	mi := &file_stentor_v1_api_proto_msgTypes[383]
+	mi := &file_stentor_v1_api_proto_msgTypes[385]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25101,7 +25217,7 @@ func (x *BotCommand) String() string {
 func (*BotCommand) ProtoMessage() {}
 
 func (x *BotCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[383]
+	mi := &file_stentor_v1_api_proto_msgTypes[385]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25114,7 +25230,7 @@ func (x *BotCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotCommand.ProtoReflect.Descriptor instead.
 func (*BotCommand) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{383}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{385}
 }
 
 func (x *BotCommand) GetName() string {
@@ -25147,7 +25263,7 @@ type ListConversationBotsRequest struct {
 
 func (x *ListConversationBotsRequest) Reset() {
 	*x = ListConversationBotsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[384]
+	mi := &file_stentor_v1_api_proto_msgTypes[386]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25159,7 +25275,7 @@ func (x *ListConversationBotsRequest) String() string {
 func (*ListConversationBotsRequest) ProtoMessage() {}
 
 func (x *ListConversationBotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[384]
+	mi := &file_stentor_v1_api_proto_msgTypes[386]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25172,7 +25288,7 @@ func (x *ListConversationBotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConversationBotsRequest.ProtoReflect.Descriptor instead.
 func (*ListConversationBotsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{384}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{386}
 }
 
 func (x *ListConversationBotsRequest) GetConversation() string {
@@ -25191,7 +25307,7 @@ type ListConversationBotsResponse struct {
 
 func (x *ListConversationBotsResponse) Reset() {
 	*x = ListConversationBotsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[385]
+	mi := &file_stentor_v1_api_proto_msgTypes[387]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25203,7 +25319,7 @@ func (x *ListConversationBotsResponse) String() string {
 func (*ListConversationBotsResponse) ProtoMessage() {}
 
 func (x *ListConversationBotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[385]
+	mi := &file_stentor_v1_api_proto_msgTypes[387]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25216,7 +25332,7 @@ func (x *ListConversationBotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListConversationBotsResponse.ProtoReflect.Descriptor instead.
 func (*ListConversationBotsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{385}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{387}
 }
 
 func (x *ListConversationBotsResponse) GetBots() []*ConversationBot {
@@ -25237,7 +25353,7 @@ type ConversationBot struct {
 
 func (x *ConversationBot) Reset() {
 	*x = ConversationBot{}
-	mi := &file_stentor_v1_api_proto_msgTypes[386]
+	mi := &file_stentor_v1_api_proto_msgTypes[388]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25249,7 +25365,7 @@ func (x *ConversationBot) String() string {
 func (*ConversationBot) ProtoMessage() {}
 
 func (x *ConversationBot) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[386]
+	mi := &file_stentor_v1_api_proto_msgTypes[388]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25262,7 +25378,7 @@ func (x *ConversationBot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConversationBot.ProtoReflect.Descriptor instead.
 func (*ConversationBot) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{386}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{388}
 }
 
 func (x *ConversationBot) GetUser() string {
@@ -25300,7 +25416,7 @@ type PressButtonRequest struct {
 
 func (x *PressButtonRequest) Reset() {
 	*x = PressButtonRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[387]
+	mi := &file_stentor_v1_api_proto_msgTypes[389]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25312,7 +25428,7 @@ func (x *PressButtonRequest) String() string {
 func (*PressButtonRequest) ProtoMessage() {}
 
 func (x *PressButtonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[387]
+	mi := &file_stentor_v1_api_proto_msgTypes[389]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25325,7 +25441,7 @@ func (x *PressButtonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PressButtonRequest.ProtoReflect.Descriptor instead.
 func (*PressButtonRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{387}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{389}
 }
 
 func (x *PressButtonRequest) GetConversation() string {
@@ -25369,7 +25485,7 @@ type InvokeRequest struct {
 
 func (x *InvokeRequest) Reset() {
 	*x = InvokeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[388]
+	mi := &file_stentor_v1_api_proto_msgTypes[390]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25381,7 +25497,7 @@ func (x *InvokeRequest) String() string {
 func (*InvokeRequest) ProtoMessage() {}
 
 func (x *InvokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[388]
+	mi := &file_stentor_v1_api_proto_msgTypes[390]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25394,7 +25510,7 @@ func (x *InvokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvokeRequest.ProtoReflect.Descriptor instead.
 func (*InvokeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{388}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{390}
 }
 
 func (x *InvokeRequest) GetConversation() string {
@@ -25434,7 +25550,7 @@ type QueuedUpdate struct {
 
 func (x *QueuedUpdate) Reset() {
 	*x = QueuedUpdate{}
-	mi := &file_stentor_v1_api_proto_msgTypes[389]
+	mi := &file_stentor_v1_api_proto_msgTypes[391]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25446,7 +25562,7 @@ func (x *QueuedUpdate) String() string {
 func (*QueuedUpdate) ProtoMessage() {}
 
 func (x *QueuedUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[389]
+	mi := &file_stentor_v1_api_proto_msgTypes[391]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25459,7 +25575,7 @@ func (x *QueuedUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueuedUpdate.ProtoReflect.Descriptor instead.
 func (*QueuedUpdate) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{389}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{391}
 }
 
 func (x *QueuedUpdate) GetUpdate() uint64 {
@@ -25482,7 +25598,7 @@ type LaunchMiniAppRequest struct {
 
 func (x *LaunchMiniAppRequest) Reset() {
 	*x = LaunchMiniAppRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[390]
+	mi := &file_stentor_v1_api_proto_msgTypes[392]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25494,7 +25610,7 @@ func (x *LaunchMiniAppRequest) String() string {
 func (*LaunchMiniAppRequest) ProtoMessage() {}
 
 func (x *LaunchMiniAppRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[390]
+	mi := &file_stentor_v1_api_proto_msgTypes[392]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25507,7 +25623,7 @@ func (x *LaunchMiniAppRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaunchMiniAppRequest.ProtoReflect.Descriptor instead.
 func (*LaunchMiniAppRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{390}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{392}
 }
 
 func (x *LaunchMiniAppRequest) GetConversation() string {
@@ -25548,7 +25664,7 @@ type LaunchMiniAppResponse struct {
 
 func (x *LaunchMiniAppResponse) Reset() {
 	*x = LaunchMiniAppResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[391]
+	mi := &file_stentor_v1_api_proto_msgTypes[393]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25560,7 +25676,7 @@ func (x *LaunchMiniAppResponse) String() string {
 func (*LaunchMiniAppResponse) ProtoMessage() {}
 
 func (x *LaunchMiniAppResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[391]
+	mi := &file_stentor_v1_api_proto_msgTypes[393]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25573,7 +25689,7 @@ func (x *LaunchMiniAppResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaunchMiniAppResponse.ProtoReflect.Descriptor instead.
 func (*LaunchMiniAppResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{391}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{393}
 }
 
 func (x *LaunchMiniAppResponse) GetUrl() string {
@@ -25604,7 +25720,7 @@ type MiniAppResultRequest struct {
 
 func (x *MiniAppResultRequest) Reset() {
 	*x = MiniAppResultRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[392]
+	mi := &file_stentor_v1_api_proto_msgTypes[394]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25616,7 +25732,7 @@ func (x *MiniAppResultRequest) String() string {
 func (*MiniAppResultRequest) ProtoMessage() {}
 
 func (x *MiniAppResultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[392]
+	mi := &file_stentor_v1_api_proto_msgTypes[394]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25629,7 +25745,7 @@ func (x *MiniAppResultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MiniAppResultRequest.ProtoReflect.Descriptor instead.
 func (*MiniAppResultRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{392}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{394}
 }
 
 func (x *MiniAppResultRequest) GetConversation() string {
@@ -25675,7 +25791,7 @@ type GetMeRequest struct {
 
 func (x *GetMeRequest) Reset() {
 	*x = GetMeRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[393]
+	mi := &file_stentor_v1_api_proto_msgTypes[395]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25687,7 +25803,7 @@ func (x *GetMeRequest) String() string {
 func (*GetMeRequest) ProtoMessage() {}
 
 func (x *GetMeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[393]
+	mi := &file_stentor_v1_api_proto_msgTypes[395]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25700,7 +25816,7 @@ func (x *GetMeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMeRequest.ProtoReflect.Descriptor instead.
 func (*GetMeRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{393}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{395}
 }
 
 type GetMeResponse struct {
@@ -25715,7 +25831,7 @@ type GetMeResponse struct {
 
 func (x *GetMeResponse) Reset() {
 	*x = GetMeResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[394]
+	mi := &file_stentor_v1_api_proto_msgTypes[396]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25727,7 +25843,7 @@ func (x *GetMeResponse) String() string {
 func (*GetMeResponse) ProtoMessage() {}
 
 func (x *GetMeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[394]
+	mi := &file_stentor_v1_api_proto_msgTypes[396]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25740,7 +25856,7 @@ func (x *GetMeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMeResponse.ProtoReflect.Descriptor instead.
 func (*GetMeResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{394}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{396}
 }
 
 func (x *GetMeResponse) GetBot() *Bot {
@@ -25784,7 +25900,7 @@ type GetUpdatesRequest struct {
 
 func (x *GetUpdatesRequest) Reset() {
 	*x = GetUpdatesRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[395]
+	mi := &file_stentor_v1_api_proto_msgTypes[397]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25796,7 +25912,7 @@ func (x *GetUpdatesRequest) String() string {
 func (*GetUpdatesRequest) ProtoMessage() {}
 
 func (x *GetUpdatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[395]
+	mi := &file_stentor_v1_api_proto_msgTypes[397]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25809,7 +25925,7 @@ func (x *GetUpdatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUpdatesRequest.ProtoReflect.Descriptor instead.
 func (*GetUpdatesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{395}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{397}
 }
 
 func (x *GetUpdatesRequest) GetAfter() uint64 {
@@ -25849,7 +25965,7 @@ type GetUpdatesResponse struct {
 
 func (x *GetUpdatesResponse) Reset() {
 	*x = GetUpdatesResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[396]
+	mi := &file_stentor_v1_api_proto_msgTypes[398]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25861,7 +25977,7 @@ func (x *GetUpdatesResponse) String() string {
 func (*GetUpdatesResponse) ProtoMessage() {}
 
 func (x *GetUpdatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[396]
+	mi := &file_stentor_v1_api_proto_msgTypes[398]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25874,7 +25990,7 @@ func (x *GetUpdatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUpdatesResponse.ProtoReflect.Descriptor instead.
 func (*GetUpdatesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{396}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{398}
 }
 
 func (x *GetUpdatesResponse) GetUpdates() []*BotUpdate {
@@ -25907,7 +26023,7 @@ type BotUpdate struct {
 
 func (x *BotUpdate) Reset() {
 	*x = BotUpdate{}
-	mi := &file_stentor_v1_api_proto_msgTypes[397]
+	mi := &file_stentor_v1_api_proto_msgTypes[399]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25919,7 +26035,7 @@ func (x *BotUpdate) String() string {
 func (*BotUpdate) ProtoMessage() {}
 
 func (x *BotUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[397]
+	mi := &file_stentor_v1_api_proto_msgTypes[399]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25932,7 +26048,7 @@ func (x *BotUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotUpdate.ProtoReflect.Descriptor instead.
 func (*BotUpdate) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{397}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{399}
 }
 
 func (x *BotUpdate) GetNumber() uint64 {
@@ -26043,7 +26159,7 @@ type SetCommandsRequest struct {
 
 func (x *SetCommandsRequest) Reset() {
 	*x = SetCommandsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[398]
+	mi := &file_stentor_v1_api_proto_msgTypes[400]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26055,7 +26171,7 @@ func (x *SetCommandsRequest) String() string {
 func (*SetCommandsRequest) ProtoMessage() {}
 
 func (x *SetCommandsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[398]
+	mi := &file_stentor_v1_api_proto_msgTypes[400]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26068,7 +26184,7 @@ func (x *SetCommandsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetCommandsRequest.ProtoReflect.Descriptor instead.
 func (*SetCommandsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{398}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{400}
 }
 
 func (x *SetCommandsRequest) GetCommands() []*BotCommand {
@@ -26086,7 +26202,7 @@ type SetCommandsResponse struct {
 
 func (x *SetCommandsResponse) Reset() {
 	*x = SetCommandsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[399]
+	mi := &file_stentor_v1_api_proto_msgTypes[401]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26098,7 +26214,7 @@ func (x *SetCommandsResponse) String() string {
 func (*SetCommandsResponse) ProtoMessage() {}
 
 func (x *SetCommandsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[399]
+	mi := &file_stentor_v1_api_proto_msgTypes[401]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26111,7 +26227,7 @@ func (x *SetCommandsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetCommandsResponse.ProtoReflect.Descriptor instead.
 func (*SetCommandsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{399}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{401}
 }
 
 // Refused with ADDRESS_DENIED or MALFORMED.
@@ -26129,7 +26245,7 @@ type SetBotWebhookRequest struct {
 
 func (x *SetBotWebhookRequest) Reset() {
 	*x = SetBotWebhookRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[400]
+	mi := &file_stentor_v1_api_proto_msgTypes[402]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26141,7 +26257,7 @@ func (x *SetBotWebhookRequest) String() string {
 func (*SetBotWebhookRequest) ProtoMessage() {}
 
 func (x *SetBotWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[400]
+	mi := &file_stentor_v1_api_proto_msgTypes[402]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26154,7 +26270,7 @@ func (x *SetBotWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBotWebhookRequest.ProtoReflect.Descriptor instead.
 func (*SetBotWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{400}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{402}
 }
 
 func (x *SetBotWebhookRequest) GetUrl() string {
@@ -26202,7 +26318,7 @@ type AllowedUpdates struct {
 
 func (x *AllowedUpdates) Reset() {
 	*x = AllowedUpdates{}
-	mi := &file_stentor_v1_api_proto_msgTypes[401]
+	mi := &file_stentor_v1_api_proto_msgTypes[403]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26214,7 +26330,7 @@ func (x *AllowedUpdates) String() string {
 func (*AllowedUpdates) ProtoMessage() {}
 
 func (x *AllowedUpdates) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[401]
+	mi := &file_stentor_v1_api_proto_msgTypes[403]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26227,7 +26343,7 @@ func (x *AllowedUpdates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllowedUpdates.ProtoReflect.Descriptor instead.
 func (*AllowedUpdates) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{401}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{403}
 }
 
 func (x *AllowedUpdates) GetTypes() []string {
@@ -26245,7 +26361,7 @@ type SetBotWebhookResponse struct {
 
 func (x *SetBotWebhookResponse) Reset() {
 	*x = SetBotWebhookResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[402]
+	mi := &file_stentor_v1_api_proto_msgTypes[404]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26257,7 +26373,7 @@ func (x *SetBotWebhookResponse) String() string {
 func (*SetBotWebhookResponse) ProtoMessage() {}
 
 func (x *SetBotWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[402]
+	mi := &file_stentor_v1_api_proto_msgTypes[404]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26270,7 +26386,7 @@ func (x *SetBotWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBotWebhookResponse.ProtoReflect.Descriptor instead.
 func (*SetBotWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{402}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{404}
 }
 
 // The user's connected devices get a signal of type application/vnd.stentor.bot-answer+json with the body {"update":…,
@@ -26289,7 +26405,7 @@ type BotAnswerRequest struct {
 
 func (x *BotAnswerRequest) Reset() {
 	*x = BotAnswerRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[403]
+	mi := &file_stentor_v1_api_proto_msgTypes[405]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26301,7 +26417,7 @@ func (x *BotAnswerRequest) String() string {
 func (*BotAnswerRequest) ProtoMessage() {}
 
 func (x *BotAnswerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[403]
+	mi := &file_stentor_v1_api_proto_msgTypes[405]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26314,7 +26430,7 @@ func (x *BotAnswerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotAnswerRequest.ProtoReflect.Descriptor instead.
 func (*BotAnswerRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{403}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{405}
 }
 
 func (x *BotAnswerRequest) GetConversation() string {
@@ -26367,7 +26483,7 @@ type BotAnswerResponse struct {
 
 func (x *BotAnswerResponse) Reset() {
 	*x = BotAnswerResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[404]
+	mi := &file_stentor_v1_api_proto_msgTypes[406]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26379,7 +26495,7 @@ func (x *BotAnswerResponse) String() string {
 func (*BotAnswerResponse) ProtoMessage() {}
 
 func (x *BotAnswerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[404]
+	mi := &file_stentor_v1_api_proto_msgTypes[406]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26392,7 +26508,7 @@ func (x *BotAnswerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BotAnswerResponse.ProtoReflect.Descriptor instead.
 func (*BotAnswerResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{404}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{406}
 }
 
 // Connected devices get a signal of type application/vnd.stentor.stream+json with the body {"stream":…, "text":…}.
@@ -26407,7 +26523,7 @@ type StreamTextRequest struct {
 
 func (x *StreamTextRequest) Reset() {
 	*x = StreamTextRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[405]
+	mi := &file_stentor_v1_api_proto_msgTypes[407]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26419,7 +26535,7 @@ func (x *StreamTextRequest) String() string {
 func (*StreamTextRequest) ProtoMessage() {}
 
 func (x *StreamTextRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[405]
+	mi := &file_stentor_v1_api_proto_msgTypes[407]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26432,7 +26548,7 @@ func (x *StreamTextRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamTextRequest.ProtoReflect.Descriptor instead.
 func (*StreamTextRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{405}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{407}
 }
 
 func (x *StreamTextRequest) GetConversation() string {
@@ -26464,7 +26580,7 @@ type StreamTextResponse struct {
 
 func (x *StreamTextResponse) Reset() {
 	*x = StreamTextResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[406]
+	mi := &file_stentor_v1_api_proto_msgTypes[408]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26476,7 +26592,7 @@ func (x *StreamTextResponse) String() string {
 func (*StreamTextResponse) ProtoMessage() {}
 
 func (x *StreamTextResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[406]
+	mi := &file_stentor_v1_api_proto_msgTypes[408]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26489,7 +26605,245 @@ func (x *StreamTextResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamTextResponse.ProtoReflect.Descriptor instead.
 func (*StreamTextResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{406}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{408}
+}
+
+// Connected devices get a signal of type text/vnd.stentor.part. Its body is the offset in decimal digits, a space, the stream's
+// id, a line feed, and the text. The conversation's leader holds the answer in memory until 30 s after its last part.
+// Refused with BODY_TOO_LARGE if the part exceeds 16,000 bytes or the answer the size of a message, with OVERLOADED if the app's
+// answers fill their memory, and with NOT_BUILT below apply level 6.
+type AppendTextRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
+	Stream        string                 `protobuf:"bytes,2,opt,name=stream,proto3" json:"stream,omitempty"`  // as in StreamTextRequest
+	Offset        uint32                 `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"` // the bytes of UTF-8 before this part
+	Text          string                 `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AppendTextRequest) Reset() {
+	*x = AppendTextRequest{}
+	mi := &file_stentor_v1_api_proto_msgTypes[409]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AppendTextRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AppendTextRequest) ProtoMessage() {}
+
+func (x *AppendTextRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[409]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AppendTextRequest.ProtoReflect.Descriptor instead.
+func (*AppendTextRequest) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{409}
+}
+
+func (x *AppendTextRequest) GetConversation() string {
+	if x != nil {
+		return x.Conversation
+	}
+	return ""
+}
+
+func (x *AppendTextRequest) GetStream() string {
+	if x != nil {
+		return x.Stream
+	}
+	return ""
+}
+
+func (x *AppendTextRequest) GetOffset() uint32 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *AppendTextRequest) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+type AppendTextResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The bytes that the leader holds. A part is added only if this was its offset. If it is below the part's end, as after an
+	// election, continue from here.
+	Length        uint32 `protobuf:"varint,1,opt,name=length,proto3" json:"length,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AppendTextResponse) Reset() {
+	*x = AppendTextResponse{}
+	mi := &file_stentor_v1_api_proto_msgTypes[410]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AppendTextResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AppendTextResponse) ProtoMessage() {}
+
+func (x *AppendTextResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[410]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AppendTextResponse.ProtoReflect.Descriptor instead.
+func (*AppendTextResponse) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{410}
+}
+
+func (x *AppendTextResponse) GetLength() uint32 {
+	if x != nil {
+		return x.Length
+	}
+	return 0
+}
+
+type GetTextRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
+	User          string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"` // the bot
+	Stream        string                 `protobuf:"bytes,3,opt,name=stream,proto3" json:"stream,omitempty"`
+	Offset        uint32                 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"` // the bytes that the caller has; must be at the start of a character (MALFORMED)
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetTextRequest) Reset() {
+	*x = GetTextRequest{}
+	mi := &file_stentor_v1_api_proto_msgTypes[411]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetTextRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetTextRequest) ProtoMessage() {}
+
+func (x *GetTextRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[411]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetTextRequest.ProtoReflect.Descriptor instead.
+func (*GetTextRequest) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{411}
+}
+
+func (x *GetTextRequest) GetConversation() string {
+	if x != nil {
+		return x.Conversation
+	}
+	return ""
+}
+
+func (x *GetTextRequest) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *GetTextRequest) GetStream() string {
+	if x != nil {
+		return x.Stream
+	}
+	return ""
+}
+
+func (x *GetTextRequest) GetOffset() uint32 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+type GetTextResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Text          string                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`      // at most 32,000 bytes from `offset` on; empty if the answer is unknown or has expired
+	Length        uint32                 `protobuf:"varint,2,opt,name=length,proto3" json:"length,omitempty"` // of the whole answer so far; read again while it is beyond the end of `text`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetTextResponse) Reset() {
+	*x = GetTextResponse{}
+	mi := &file_stentor_v1_api_proto_msgTypes[412]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetTextResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetTextResponse) ProtoMessage() {}
+
+func (x *GetTextResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_api_proto_msgTypes[412]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetTextResponse.ProtoReflect.Descriptor instead.
+func (*GetTextResponse) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{412}
+}
+
+func (x *GetTextResponse) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *GetTextResponse) GetLength() uint32 {
+	if x != nil {
+		return x.Length
+	}
+	return 0
 }
 
 // Telegram's Bot API names users and chats by numbers. Refused with UNKNOWN_CONVERSATION if the bot has not met this one.
@@ -26502,7 +26856,7 @@ type ResolveNumberRequest struct {
 
 func (x *ResolveNumberRequest) Reset() {
 	*x = ResolveNumberRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[407]
+	mi := &file_stentor_v1_api_proto_msgTypes[413]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26514,7 +26868,7 @@ func (x *ResolveNumberRequest) String() string {
 func (*ResolveNumberRequest) ProtoMessage() {}
 
 func (x *ResolveNumberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[407]
+	mi := &file_stentor_v1_api_proto_msgTypes[413]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26527,7 +26881,7 @@ func (x *ResolveNumberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveNumberRequest.ProtoReflect.Descriptor instead.
 func (*ResolveNumberRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{407}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{413}
 }
 
 func (x *ResolveNumberRequest) GetNumber() int64 {
@@ -26547,7 +26901,7 @@ type ResolveNumberResponse struct {
 
 func (x *ResolveNumberResponse) Reset() {
 	*x = ResolveNumberResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[408]
+	mi := &file_stentor_v1_api_proto_msgTypes[414]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26559,7 +26913,7 @@ func (x *ResolveNumberResponse) String() string {
 func (*ResolveNumberResponse) ProtoMessage() {}
 
 func (x *ResolveNumberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[408]
+	mi := &file_stentor_v1_api_proto_msgTypes[414]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26572,7 +26926,7 @@ func (x *ResolveNumberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveNumberResponse.ProtoReflect.Descriptor instead.
 func (*ResolveNumberResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{408}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{414}
 }
 
 func (x *ResolveNumberResponse) GetConversation() string {
@@ -26600,7 +26954,7 @@ type GetCardsRequest struct {
 
 func (x *GetCardsRequest) Reset() {
 	*x = GetCardsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[409]
+	mi := &file_stentor_v1_api_proto_msgTypes[415]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26612,7 +26966,7 @@ func (x *GetCardsRequest) String() string {
 func (*GetCardsRequest) ProtoMessage() {}
 
 func (x *GetCardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[409]
+	mi := &file_stentor_v1_api_proto_msgTypes[415]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26625,7 +26979,7 @@ func (x *GetCardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCardsRequest.ProtoReflect.Descriptor instead.
 func (*GetCardsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{409}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{415}
 }
 
 func (x *GetCardsRequest) GetConversation() string {
@@ -26659,7 +27013,7 @@ type GetCardsResponse struct {
 
 func (x *GetCardsResponse) Reset() {
 	*x = GetCardsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[410]
+	mi := &file_stentor_v1_api_proto_msgTypes[416]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26671,7 +27025,7 @@ func (x *GetCardsResponse) String() string {
 func (*GetCardsResponse) ProtoMessage() {}
 
 func (x *GetCardsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[410]
+	mi := &file_stentor_v1_api_proto_msgTypes[416]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26684,7 +27038,7 @@ func (x *GetCardsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCardsResponse.ProtoReflect.Descriptor instead.
 func (*GetCardsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{410}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{416}
 }
 
 func (x *GetCardsResponse) GetCards() []*CardState {
@@ -26717,7 +27071,7 @@ type CardState struct {
 
 func (x *CardState) Reset() {
 	*x = CardState{}
-	mi := &file_stentor_v1_api_proto_msgTypes[411]
+	mi := &file_stentor_v1_api_proto_msgTypes[417]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26729,7 +27083,7 @@ func (x *CardState) String() string {
 func (*CardState) ProtoMessage() {}
 
 func (x *CardState) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[411]
+	mi := &file_stentor_v1_api_proto_msgTypes[417]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26742,7 +27096,7 @@ func (x *CardState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CardState.ProtoReflect.Descriptor instead.
 func (*CardState) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{411}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{417}
 }
 
 func (x *CardState) GetSeq() uint64 {
@@ -26813,7 +27167,7 @@ type TaskState struct {
 
 func (x *TaskState) Reset() {
 	*x = TaskState{}
-	mi := &file_stentor_v1_api_proto_msgTypes[412]
+	mi := &file_stentor_v1_api_proto_msgTypes[418]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26825,7 +27179,7 @@ func (x *TaskState) String() string {
 func (*TaskState) ProtoMessage() {}
 
 func (x *TaskState) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[412]
+	mi := &file_stentor_v1_api_proto_msgTypes[418]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26838,7 +27192,7 @@ func (x *TaskState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskState.ProtoReflect.Descriptor instead.
 func (*TaskState) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{412}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{418}
 }
 
 func (x *TaskState) GetTask() string {
@@ -26879,7 +27233,7 @@ type Attendee struct {
 
 func (x *Attendee) Reset() {
 	*x = Attendee{}
-	mi := &file_stentor_v1_api_proto_msgTypes[413]
+	mi := &file_stentor_v1_api_proto_msgTypes[419]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26891,7 +27245,7 @@ func (x *Attendee) String() string {
 func (*Attendee) ProtoMessage() {}
 
 func (x *Attendee) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[413]
+	mi := &file_stentor_v1_api_proto_msgTypes[419]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26904,7 +27258,7 @@ func (x *Attendee) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attendee.ProtoReflect.Descriptor instead.
 func (*Attendee) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{413}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{419}
 }
 
 func (x *Attendee) GetUser() string {
@@ -26937,7 +27291,7 @@ type ChangeTaskRequest struct {
 
 func (x *ChangeTaskRequest) Reset() {
 	*x = ChangeTaskRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[414]
+	mi := &file_stentor_v1_api_proto_msgTypes[420]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26949,7 +27303,7 @@ func (x *ChangeTaskRequest) String() string {
 func (*ChangeTaskRequest) ProtoMessage() {}
 
 func (x *ChangeTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[414]
+	mi := &file_stentor_v1_api_proto_msgTypes[420]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26962,7 +27316,7 @@ func (x *ChangeTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTaskRequest.ProtoReflect.Descriptor instead.
 func (*ChangeTaskRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{414}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{420}
 }
 
 func (x *ChangeTaskRequest) GetConversation() string {
@@ -27020,7 +27374,7 @@ type RespondRequest struct {
 
 func (x *RespondRequest) Reset() {
 	*x = RespondRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[415]
+	mi := &file_stentor_v1_api_proto_msgTypes[421]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27032,7 +27386,7 @@ func (x *RespondRequest) String() string {
 func (*RespondRequest) ProtoMessage() {}
 
 func (x *RespondRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[415]
+	mi := &file_stentor_v1_api_proto_msgTypes[421]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27045,7 +27399,7 @@ func (x *RespondRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RespondRequest.ProtoReflect.Descriptor instead.
 func (*RespondRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{415}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{421}
 }
 
 func (x *RespondRequest) GetConversation() string {
@@ -27087,7 +27441,7 @@ type GetCalendarFileRequest struct {
 
 func (x *GetCalendarFileRequest) Reset() {
 	*x = GetCalendarFileRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[416]
+	mi := &file_stentor_v1_api_proto_msgTypes[422]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27099,7 +27453,7 @@ func (x *GetCalendarFileRequest) String() string {
 func (*GetCalendarFileRequest) ProtoMessage() {}
 
 func (x *GetCalendarFileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[416]
+	mi := &file_stentor_v1_api_proto_msgTypes[422]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27112,7 +27466,7 @@ func (x *GetCalendarFileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCalendarFileRequest.ProtoReflect.Descriptor instead.
 func (*GetCalendarFileRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{416}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{422}
 }
 
 func (x *GetCalendarFileRequest) GetConversation() string {
@@ -27139,7 +27493,7 @@ type CalendarFile struct {
 
 func (x *CalendarFile) Reset() {
 	*x = CalendarFile{}
-	mi := &file_stentor_v1_api_proto_msgTypes[417]
+	mi := &file_stentor_v1_api_proto_msgTypes[423]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27151,7 +27505,7 @@ func (x *CalendarFile) String() string {
 func (*CalendarFile) ProtoMessage() {}
 
 func (x *CalendarFile) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[417]
+	mi := &file_stentor_v1_api_proto_msgTypes[423]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27164,7 +27518,7 @@ func (x *CalendarFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CalendarFile.ProtoReflect.Descriptor instead.
 func (*CalendarFile) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{417}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{423}
 }
 
 func (x *CalendarFile) GetName() string {
@@ -27199,7 +27553,7 @@ type Payment struct {
 
 func (x *Payment) Reset() {
 	*x = Payment{}
-	mi := &file_stentor_v1_api_proto_msgTypes[418]
+	mi := &file_stentor_v1_api_proto_msgTypes[424]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27211,7 +27565,7 @@ func (x *Payment) String() string {
 func (*Payment) ProtoMessage() {}
 
 func (x *Payment) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[418]
+	mi := &file_stentor_v1_api_proto_msgTypes[424]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27224,7 +27578,7 @@ func (x *Payment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Payment.ProtoReflect.Descriptor instead.
 func (*Payment) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{418}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{424}
 }
 
 func (x *Payment) GetId() string {
@@ -27310,7 +27664,7 @@ type CheckoutRequest struct {
 
 func (x *CheckoutRequest) Reset() {
 	*x = CheckoutRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[419]
+	mi := &file_stentor_v1_api_proto_msgTypes[425]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27322,7 +27676,7 @@ func (x *CheckoutRequest) String() string {
 func (*CheckoutRequest) ProtoMessage() {}
 
 func (x *CheckoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[419]
+	mi := &file_stentor_v1_api_proto_msgTypes[425]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27335,7 +27689,7 @@ func (x *CheckoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckoutRequest.ProtoReflect.Descriptor instead.
 func (*CheckoutRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{419}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{425}
 }
 
 func (x *CheckoutRequest) GetConversation() string {
@@ -27369,7 +27723,7 @@ type CheckoutResponse struct {
 
 func (x *CheckoutResponse) Reset() {
 	*x = CheckoutResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[420]
+	mi := &file_stentor_v1_api_proto_msgTypes[426]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27381,7 +27735,7 @@ func (x *CheckoutResponse) String() string {
 func (*CheckoutResponse) ProtoMessage() {}
 
 func (x *CheckoutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[420]
+	mi := &file_stentor_v1_api_proto_msgTypes[426]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27394,7 +27748,7 @@ func (x *CheckoutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckoutResponse.ProtoReflect.Descriptor instead.
 func (*CheckoutResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{420}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{426}
 }
 
 func (x *CheckoutResponse) GetPayment() *Payment {
@@ -27423,7 +27777,7 @@ type ConfirmCheckoutRequest struct {
 
 func (x *ConfirmCheckoutRequest) Reset() {
 	*x = ConfirmCheckoutRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[421]
+	mi := &file_stentor_v1_api_proto_msgTypes[427]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27435,7 +27789,7 @@ func (x *ConfirmCheckoutRequest) String() string {
 func (*ConfirmCheckoutRequest) ProtoMessage() {}
 
 func (x *ConfirmCheckoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[421]
+	mi := &file_stentor_v1_api_proto_msgTypes[427]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27448,7 +27802,7 @@ func (x *ConfirmCheckoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmCheckoutRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmCheckoutRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{421}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{427}
 }
 
 func (x *ConfirmCheckoutRequest) GetConversation() string {
@@ -27483,7 +27837,7 @@ type ListPaymentsRequest struct {
 
 func (x *ListPaymentsRequest) Reset() {
 	*x = ListPaymentsRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[422]
+	mi := &file_stentor_v1_api_proto_msgTypes[428]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27495,7 +27849,7 @@ func (x *ListPaymentsRequest) String() string {
 func (*ListPaymentsRequest) ProtoMessage() {}
 
 func (x *ListPaymentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[422]
+	mi := &file_stentor_v1_api_proto_msgTypes[428]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27508,7 +27862,7 @@ func (x *ListPaymentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPaymentsRequest.ProtoReflect.Descriptor instead.
 func (*ListPaymentsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{422}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{428}
 }
 
 func (x *ListPaymentsRequest) GetConversation() string {
@@ -27543,7 +27897,7 @@ type ListPaymentsResponse struct {
 
 func (x *ListPaymentsResponse) Reset() {
 	*x = ListPaymentsResponse{}
-	mi := &file_stentor_v1_api_proto_msgTypes[423]
+	mi := &file_stentor_v1_api_proto_msgTypes[429]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27555,7 +27909,7 @@ func (x *ListPaymentsResponse) String() string {
 func (*ListPaymentsResponse) ProtoMessage() {}
 
 func (x *ListPaymentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[423]
+	mi := &file_stentor_v1_api_proto_msgTypes[429]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27568,7 +27922,7 @@ func (x *ListPaymentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPaymentsResponse.ProtoReflect.Descriptor instead.
 func (*ListPaymentsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{423}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{429}
 }
 
 func (x *ListPaymentsResponse) GetPayments() []*Payment {
@@ -27605,7 +27959,7 @@ type SetPaymentProviderRequest struct {
 
 func (x *SetPaymentProviderRequest) Reset() {
 	*x = SetPaymentProviderRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[424]
+	mi := &file_stentor_v1_api_proto_msgTypes[430]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27617,7 +27971,7 @@ func (x *SetPaymentProviderRequest) String() string {
 func (*SetPaymentProviderRequest) ProtoMessage() {}
 
 func (x *SetPaymentProviderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[424]
+	mi := &file_stentor_v1_api_proto_msgTypes[430]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27630,7 +27984,7 @@ func (x *SetPaymentProviderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPaymentProviderRequest.ProtoReflect.Descriptor instead.
 func (*SetPaymentProviderRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{424}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{430}
 }
 
 func (x *SetPaymentProviderRequest) GetName() string {
@@ -27676,7 +28030,7 @@ type GetPaymentProviderRequest struct {
 
 func (x *GetPaymentProviderRequest) Reset() {
 	*x = GetPaymentProviderRequest{}
-	mi := &file_stentor_v1_api_proto_msgTypes[425]
+	mi := &file_stentor_v1_api_proto_msgTypes[431]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27688,7 +28042,7 @@ func (x *GetPaymentProviderRequest) String() string {
 func (*GetPaymentProviderRequest) ProtoMessage() {}
 
 func (x *GetPaymentProviderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[425]
+	mi := &file_stentor_v1_api_proto_msgTypes[431]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27701,7 +28055,7 @@ func (x *GetPaymentProviderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPaymentProviderRequest.ProtoReflect.Descriptor instead.
 func (*GetPaymentProviderRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{425}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{431}
 }
 
 type PaymentProvider struct {
@@ -27716,7 +28070,7 @@ type PaymentProvider struct {
 
 func (x *PaymentProvider) Reset() {
 	*x = PaymentProvider{}
-	mi := &file_stentor_v1_api_proto_msgTypes[426]
+	mi := &file_stentor_v1_api_proto_msgTypes[432]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27728,7 +28082,7 @@ func (x *PaymentProvider) String() string {
 func (*PaymentProvider) ProtoMessage() {}
 
 func (x *PaymentProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_api_proto_msgTypes[426]
+	mi := &file_stentor_v1_api_proto_msgTypes[432]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27741,7 +28095,7 @@ func (x *PaymentProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PaymentProvider.ProtoReflect.Descriptor instead.
 func (*PaymentProvider) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_api_proto_rawDescGZIP(), []int{426}
+	return file_stentor_v1_api_proto_rawDescGZIP(), []int{432}
 }
 
 func (x *PaymentProvider) GetName() string {
@@ -27898,12 +28252,18 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x0fPreviewResponse\x12&\n" +
 	"\x05moves\x18\x01 \x03(\v2\x10.stentor.v1.MoveR\x05moves\x12\x1b\n" +
 	"\tunder_way\x18\x02 \x03(\rR\bunderWay\x12*\n" +
-	"\aleaders\x18\x03 \x03(\v2\x10.stentor.v1.MoveR\aleaders\"\x84\x01\n" +
+	"\aleaders\x18\x03 \x03(\v2\x10.stentor.v1.MoveR\aleaders\"\xac\x02\n" +
 	"\x18FindConversationsRequest\x12\x16\n" +
-	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
+	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12I\n" +
+	"\x06fields\x18\xda\x05 \x03(\v20.stentor.v1.FindConversationsRequest.FieldsEntryR\x06fields\x12 \n" +
+	"\vwith_fields\x18\xdb\x05 \x01(\bR\n" +
+	"withFields\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\rR\x05limit\x12$\n" +
-	"\rallow_partial\x18\x9e\x05 \x01(\bR\fallowPartial\"\x8a\x01\n" +
+	"\rallow_partial\x18\x9e\x05 \x01(\bR\fallowPartial\x1a9\n" +
+	"\vFieldsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8a\x01\n" +
 	"\x19FindConversationsResponse\x12>\n" +
 	"\rconversations\x18\x01 \x03(\v2\x18.stentor.v1.ConversationR\rconversations\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\tR\x04next\x12\x19\n" +
@@ -28527,7 +28887,7 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x04pins\x18\x01 \x03(\v2\x19.stentor.v1.PinnedMessageR\x04pins\"9\n" +
 	"\rPinnedMessage\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x16\n" +
-	"\x06hidden\x18\x02 \x01(\bR\x06hidden\"\xaa\x02\n" +
+	"\x06hidden\x18\x02 \x01(\bR\x06hidden\"\xcc\x02\n" +
 	"\fInboxRequest\x12\x1b\n" +
 	"\brequests\x18\x82\x01 \x01(\bR\brequests\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\tR\x05after\x12\x14\n" +
@@ -28537,7 +28897,9 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\n" +
 	"favourites\x18\x99\x02 \x01(\bR\n" +
 	"favourites\x12\x17\n" +
-	"\x06spaces\x18\x9b\x02 \x01(\bR\x06spaces\x12%\n" +
+	"\x06spaces\x18\x9b\x02 \x01(\bR\x06spaces\x12 \n" +
+	"\vwith_fields\x18\xda\x05 \x01(\bR\n" +
+	"withFields\x12%\n" +
 	"\rconversations\x18\x9a\x02 \x03(\tR\rconversations\x12)\n" +
 	"\rallow_partial\x18\x9e\x05 \x01(\bH\x00R\fallowPartial\x88\x01\x01B\x10\n" +
 	"\x0e_allow_partial\"\xa1\x01\n" +
@@ -28650,7 +29012,12 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x15WatchProfilesResponse\x123\n" +
 	"\bprofiles\x18\x01 \x03(\v2\x17.stentor.v1.UserProfileR\bprofiles\x12\x12\n" +
 	"\x04left\x18\x02 \x03(\tR\x04left\x12\x19\n" +
-	"\apartial\x18\x9e\x05 \x01(\bR\apartial\"@\n" +
+	"\apartial\x18\x9e\x05 \x01(\bR\apartial\")\n" +
+	"\x11RenewTokenRequest\x12\x14\n" +
+	"\x05token\x18\x01 \x01(\tR\x05token\"3\n" +
+	"\x12RenewTokenResponse\x12\x1d\n" +
+	"\n" +
+	"expires_ms\x18\x01 \x01(\x04R\texpiresMs\"@\n" +
 	"\x14SetUserAvatarRequest\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x14\n" +
 	"\x05image\x18\x02 \x01(\fR\x05image\"u\n" +
@@ -29706,7 +30073,22 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\fconversation\x18\x01 \x01(\tR\fconversation\x12\x16\n" +
 	"\x06stream\x18\x02 \x01(\tR\x06stream\x12\x12\n" +
 	"\x04text\x18\x03 \x01(\tR\x04text\"\x14\n" +
-	"\x12StreamTextResponse\".\n" +
+	"\x12StreamTextResponse\"{\n" +
+	"\x11AppendTextRequest\x12\"\n" +
+	"\fconversation\x18\x01 \x01(\tR\fconversation\x12\x16\n" +
+	"\x06stream\x18\x02 \x01(\tR\x06stream\x12\x16\n" +
+	"\x06offset\x18\x03 \x01(\rR\x06offset\x12\x12\n" +
+	"\x04text\x18\x04 \x01(\tR\x04text\",\n" +
+	"\x12AppendTextResponse\x12\x16\n" +
+	"\x06length\x18\x01 \x01(\rR\x06length\"x\n" +
+	"\x0eGetTextRequest\x12\"\n" +
+	"\fconversation\x18\x01 \x01(\tR\fconversation\x12\x12\n" +
+	"\x04user\x18\x02 \x01(\tR\x04user\x12\x16\n" +
+	"\x06stream\x18\x03 \x01(\tR\x06stream\x12\x16\n" +
+	"\x06offset\x18\x04 \x01(\rR\x06offset\"=\n" +
+	"\x0fGetTextResponse\x12\x12\n" +
+	"\x04text\x18\x01 \x01(\tR\x04text\x12\x16\n" +
+	"\x06length\x18\x02 \x01(\rR\x06length\".\n" +
 	"\x14ResolveNumberRequest\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x12R\x06number\"O\n" +
 	"\x15ResolveNumberResponse\x12\"\n" +
@@ -29936,7 +30318,7 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x1bBOT_UPDATE_KIND_PARTICIPANT\x10\x06\x12\x18\n" +
 	"\x14BOT_UPDATE_KIND_VOTE\x10\a\x12\x18\n" +
 	"\x14BOT_UPDATE_KIND_CARD\x10\b\x12\x1c\n" +
-	"\x18BOT_UPDATE_KIND_CHECKOUT\x10\t2\xae\x13\n" +
+	"\x18BOT_UPDATE_KIND_CHECKOUT\x10\t2\xfe\x13\n" +
 	"\rConversations\x12E\n" +
 	"\x06Create\x12\x19.stentor.v1.CreateRequest\x1a\x1a.stentor.v1.CreateResponse\"\x04\xc8\xf3\x18\x03\x12^\n" +
 	"\x0eAddParticipant\x12\x1e.stentor.v1.ParticipantRequest\x1a\x1f.stentor.v1.ParticipantResponse\"\v\xc8\xf3\x18\x03\xd2\xf3\x18\x03add\x12d\n" +
@@ -29957,7 +30339,8 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\tGetAvatar\x12(.stentor.v1.GetConversationAvatarRequest\x1a\x12.stentor.v1.Avatar\"\x04\xc8\xf3\x18\x01\x12U\n" +
 	"\x0eSetPermissions\x12!.stentor.v1.SetPermissionsRequest\x1a\x1a.stentor.v1.UpdateResponse\"\x04\xc8\xf3\x18\x03\x12I\n" +
 	"\bRestrict\x12\x1b.stentor.v1.RestrictRequest\x1a\x1a.stentor.v1.UpdateResponse\"\x04\xc8\xf3\x18\x03\x12K\n" +
-	"\bListBans\x12\x1b.stentor.v1.ListBansRequest\x1a\x1c.stentor.v1.ListBansResponse\"\x04\xc8\xf3\x18\x01\x12Q\n" +
+	"\bListBans\x12\x1b.stentor.v1.ListBansRequest\x1a\x1c.stentor.v1.ListBansResponse\"\x04\xc8\xf3\x18\x01\x12N\n" +
+	"\tListMutes\x12\x1c.stentor.v1.ListMutesRequest\x1a\x1d.stentor.v1.ListMutesResponse\"\x04\xc8\xf3\x18\x01\x12Q\n" +
 	"\n" +
 	"CreateLink\x12\x1d.stentor.v1.CreateLinkRequest\x1a\x1e.stentor.v1.CreateLinkResponse\"\x04\xc8\xf3\x18\x03\x12N\n" +
 	"\tListLinks\x12\x1c.stentor.v1.ListLinksRequest\x1a\x1d.stentor.v1.ListLinksResponse\"\x04\xc8\xf3\x18\x01\x12M\n" +
@@ -29996,7 +30379,7 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"ReadThread\x12\x1d.stentor.v1.ReadThreadRequest\x1a\x1e.stentor.v1.ReadThreadResponse\"\x04\xc8\xf3\x18\x02\x12Z\n" +
 	"\rCountReceipts\x12 .stentor.v1.CountReceiptsRequest\x1a!.stentor.v1.CountReceiptsResponse\"\x04\xc8\xf3\x18\x01\x12Q\n" +
 	"\fGetSendState\x12\x1c.stentor.v1.SendStateRequest\x1a\x1d.stentor.v1.SendStateResponse\"\x04\xc8\xf3\x18\x01\x12J\n" +
-	"\tSubscribe\x12\x1c.stentor.v1.SubscribeRequest\x1a\x1d.stentor.v1.SubscribeResponse0\x012\x8b\x0e\n" +
+	"\tSubscribe\x12\x1c.stentor.v1.SubscribeRequest\x1a\x1d.stentor.v1.SubscribeResponse0\x012\xde\x0e\n" +
 	"\x05Users\x12F\n" +
 	"\vMoveCursors\x12\x17.stentor.v1.MoveCursors\x1a\x18.stentor.v1.CursorsMoved\"\x04\xc8\xf3\x18\x02\x12L\n" +
 	"\vCountUnread\x12\x1e.stentor.v1.CountUnreadRequest\x1a\x17.stentor.v1.UnreadTotal\"\x04\xc8\xf3\x18\x01\x12T\n" +
@@ -30007,7 +30390,9 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x14CreateDevicePassword\x12'.stentor.v1.CreateDevicePasswordRequest\x1a(.stentor.v1.CreateDevicePasswordResponse\"\x04\xc8\xf3\x18\x02\x12Z\n" +
 	"\rUpdateProfile\x12 .stentor.v1.UpdateProfileRequest\x1a!.stentor.v1.UpdateProfileResponse\"\x04\xc8\xf3\x18\x02\x12T\n" +
 	"\vGetProfiles\x12\x1e.stentor.v1.GetProfilesRequest\x1a\x1f.stentor.v1.GetProfilesResponse\"\x04\xc8\xf3\x18\x01\x12Z\n" +
-	"\rWatchProfiles\x12 .stentor.v1.WatchProfilesRequest\x1a!.stentor.v1.WatchProfilesResponse\"\x04\xc8\xf3\x18\x01\x12O\n" +
+	"\rWatchProfiles\x12 .stentor.v1.WatchProfilesRequest\x1a!.stentor.v1.WatchProfilesResponse\"\x04\xc8\xf3\x18\x01\x12Q\n" +
+	"\n" +
+	"RenewToken\x12\x1d.stentor.v1.RenewTokenRequest\x1a\x1e.stentor.v1.RenewTokenResponse\"\x04\xc8\xf3\x18\x02\x12O\n" +
 	"\x06Search\x12\x1e.stentor.v1.SearchUsersRequest\x1a\x1f.stentor.v1.SearchUsersResponse\"\x04\xc8\xf3\x18\x01\x12R\n" +
 	"\tSetAvatar\x12 .stentor.v1.SetUserAvatarRequest\x1a\x1d.stentor.v1.SetAvatarResponse\"\x04\xc8\xf3\x18\x02\x12G\n" +
 	"\tGetAvatar\x12 .stentor.v1.GetUserAvatarRequest\x1a\x12.stentor.v1.Avatar\"\x04\xc8\xf3\x18\x01\x12H\n" +
@@ -30168,7 +30553,7 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x11ListResendNotices\x12$.stentor.v1.ListResendNoticesRequest\x1a%.stentor.v1.ListResendNoticesResponse\"\x04\xc8\xf3\x18\x01\x12i\n" +
 	"\x12ListResendRequests\x12%.stentor.v1.ListResendRequestsRequest\x1a&.stentor.v1.ListResendRequestsResponse\"\x04\xc8\xf3\x18\x01\x12N\n" +
 	"\tPutCopies\x12\x1c.stentor.v1.PutCopiesRequest\x1a\x1d.stentor.v1.PutCopiesResponse\"\x04\xc8\xf3\x18\x02\x12N\n" +
-	"\tGetCopies\x12\x1c.stentor.v1.GetCopiesRequest\x1a\x1d.stentor.v1.GetCopiesResponse\"\x04\xc8\xf3\x18\x012\xfe\a\n" +
+	"\tGetCopies\x12\x1c.stentor.v1.GetCopiesRequest\x1a\x1d.stentor.v1.GetCopiesResponse\"\x04\xc8\xf3\x18\x012\x9b\t\n" +
 	"\x04Bots\x12m\n" +
 	"\x12ListInConversation\x12'.stentor.v1.ListConversationBotsRequest\x1a(.stentor.v1.ListConversationBotsResponse\"\x04\xc8\xf3\x18\x01\x12M\n" +
 	"\vPressButton\x12\x1e.stentor.v1.PressButtonRequest\x1a\x18.stentor.v1.QueuedUpdate\"\x04\xc8\xf3\x18\x03\x12C\n" +
@@ -30183,7 +30568,10 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"SetWebhook\x12 .stentor.v1.SetBotWebhookRequest\x1a!.stentor.v1.SetBotWebhookResponse\"\x04\xc8\xf3\x18\x02\x12K\n" +
 	"\x06Answer\x12\x1c.stentor.v1.BotAnswerRequest\x1a\x1d.stentor.v1.BotAnswerResponse\"\x04\xc8\xf3\x18\x02\x12Q\n" +
 	"\n" +
-	"StreamText\x12\x1d.stentor.v1.StreamTextRequest\x1a\x1e.stentor.v1.StreamTextResponse\"\x04\xc8\xf3\x18\x02\x12Z\n" +
+	"StreamText\x12\x1d.stentor.v1.StreamTextRequest\x1a\x1e.stentor.v1.StreamTextResponse\"\x04\xc8\xf3\x18\x02\x12Q\n" +
+	"\n" +
+	"AppendText\x12\x1d.stentor.v1.AppendTextRequest\x1a\x1e.stentor.v1.AppendTextResponse\"\x04\xc8\xf3\x18\x02\x12H\n" +
+	"\aGetText\x12\x1a.stentor.v1.GetTextRequest\x1a\x1b.stentor.v1.GetTextResponse\"\x04\xc8\xf3\x18\x01\x12Z\n" +
 	"\rResolveNumber\x12 .stentor.v1.ResolveNumberRequest\x1a!.stentor.v1.ResolveNumberResponse\"\x04\xc8\xf3\x18\x012\xbe\x02\n" +
 	"\x05Cards\x12F\n" +
 	"\x03Get\x12\x1b.stentor.v1.GetCardsRequest\x1a\x1c.stentor.v1.GetCardsResponse\"\x04\xc8\xf3\x18\x01\x12M\n" +
@@ -30211,7 +30599,7 @@ func file_stentor_v1_api_proto_rawDescGZIP() []byte {
 }
 
 var file_stentor_v1_api_proto_enumTypes = make([]protoimpl.EnumInfo, 24)
-var file_stentor_v1_api_proto_msgTypes = make([]protoimpl.MessageInfo, 433)
+var file_stentor_v1_api_proto_msgTypes = make([]protoimpl.MessageInfo, 440)
 var file_stentor_v1_api_proto_goTypes = []any{
 	(Retry)(0),                           // 0: stentor.v1.Retry
 	(BackupStatePart)(0),                 // 1: stentor.v1.BackupStatePart
@@ -30424,1046 +30812,1064 @@ var file_stentor_v1_api_proto_goTypes = []any{
 	(*FoundUser)(nil),                    // 208: stentor.v1.FoundUser
 	(*WatchProfilesRequest)(nil),         // 209: stentor.v1.WatchProfilesRequest
 	(*WatchProfilesResponse)(nil),        // 210: stentor.v1.WatchProfilesResponse
-	(*SetUserAvatarRequest)(nil),         // 211: stentor.v1.SetUserAvatarRequest
-	(*SetConversationAvatarRequest)(nil), // 212: stentor.v1.SetConversationAvatarRequest
-	(*SetAvatarResponse)(nil),            // 213: stentor.v1.SetAvatarResponse
-	(*GetUserAvatarRequest)(nil),         // 214: stentor.v1.GetUserAvatarRequest
-	(*GetConversationAvatarRequest)(nil), // 215: stentor.v1.GetConversationAvatarRequest
-	(*Avatar)(nil),                       // 216: stentor.v1.Avatar
-	(*SignOutRequest)(nil),               // 217: stentor.v1.SignOutRequest
-	(*SignOutResponse)(nil),              // 218: stentor.v1.SignOutResponse
-	(*CreateSignInCodeRequest)(nil),      // 219: stentor.v1.CreateSignInCodeRequest
-	(*CreateSignInCodeResponse)(nil),     // 220: stentor.v1.CreateSignInCodeResponse
-	(*RedeemSignInCodeRequest)(nil),      // 221: stentor.v1.RedeemSignInCodeRequest
-	(*RedeemSignInCodeResponse)(nil),     // 222: stentor.v1.RedeemSignInCodeResponse
-	(*File)(nil),                         // 223: stentor.v1.File
-	(*FileKey)(nil),                      // 224: stentor.v1.FileKey
-	(*GetFilesRequest)(nil),              // 225: stentor.v1.GetFilesRequest
-	(*GetFilesResponse)(nil),             // 226: stentor.v1.GetFilesResponse
-	(*ListFilesRequest)(nil),             // 227: stentor.v1.ListFilesRequest
-	(*ListFilesResponse)(nil),            // 228: stentor.v1.ListFilesResponse
-	(*CopyFileRequest)(nil),              // 229: stentor.v1.CopyFileRequest
-	(*FeedEntry)(nil),                    // 230: stentor.v1.FeedEntry
-	(*GroupTokenRequest)(nil),            // 231: stentor.v1.GroupTokenRequest
-	(*GroupTokenResponse)(nil),           // 232: stentor.v1.GroupTokenResponse
-	(*ListGroupsRequest)(nil),            // 233: stentor.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),           // 234: stentor.v1.ListGroupsResponse
-	(*ConsumerStatus)(nil),               // 235: stentor.v1.ConsumerStatus
-	(*ResetGroupRequest)(nil),            // 236: stentor.v1.ResetGroupRequest
-	(*ResetGroupResponse)(nil),           // 237: stentor.v1.ResetGroupResponse
-	(*DeleteGroupRequest)(nil),           // 238: stentor.v1.DeleteGroupRequest
-	(*DeleteGroupResponse)(nil),          // 239: stentor.v1.DeleteGroupResponse
-	(*PullRequest)(nil),                  // 240: stentor.v1.PullRequest
-	(*PullResponse)(nil),                 // 241: stentor.v1.PullResponse
-	(*AckRequest)(nil),                   // 242: stentor.v1.AckRequest
-	(*AckResponse)(nil),                  // 243: stentor.v1.AckResponse
-	(*DeliveryFilter)(nil),               // 244: stentor.v1.DeliveryFilter
-	(*WebhookSettings)(nil),              // 245: stentor.v1.WebhookSettings
-	(*Webhook)(nil),                      // 246: stentor.v1.Webhook
-	(*DeliveryStatus)(nil),               // 247: stentor.v1.DeliveryStatus
-	(*CreateWebhookRequest)(nil),         // 248: stentor.v1.CreateWebhookRequest
-	(*WebhookWithSecret)(nil),            // 249: stentor.v1.WebhookWithSecret
-	(*ListWebhooksRequest)(nil),          // 250: stentor.v1.ListWebhooksRequest
-	(*ListWebhooksResponse)(nil),         // 251: stentor.v1.ListWebhooksResponse
-	(*UpdateWebhookRequest)(nil),         // 252: stentor.v1.UpdateWebhookRequest
-	(*RemoveWebhookRequest)(nil),         // 253: stentor.v1.RemoveWebhookRequest
-	(*RemoveWebhookResponse)(nil),        // 254: stentor.v1.RemoveWebhookResponse
-	(*RotateWebhookSecretRequest)(nil),   // 255: stentor.v1.RotateWebhookSecretRequest
-	(*TestWebhookRequest)(nil),           // 256: stentor.v1.TestWebhookRequest
-	(*TestWebhookResponse)(nil),          // 257: stentor.v1.TestWebhookResponse
-	(*DeadLetter)(nil),                   // 258: stentor.v1.DeadLetter
-	(*ListDeadLettersRequest)(nil),       // 259: stentor.v1.ListDeadLettersRequest
-	(*ListDeadLettersResponse)(nil),      // 260: stentor.v1.ListDeadLettersResponse
-	(*ResolveDeadLettersRequest)(nil),    // 261: stentor.v1.ResolveDeadLettersRequest
-	(*ResolveDeadLettersResponse)(nil),   // 262: stentor.v1.ResolveDeadLettersResponse
-	(*KafkaSink)(nil),                    // 263: stentor.v1.KafkaSink
-	(*GetKafkaSinkRequest)(nil),          // 264: stentor.v1.GetKafkaSinkRequest
-	(*GetKafkaSinkResponse)(nil),         // 265: stentor.v1.GetKafkaSinkResponse
-	(*SetKafkaSinkRequest)(nil),          // 266: stentor.v1.SetKafkaSinkRequest
-	(*SetKafkaSinkResponse)(nil),         // 267: stentor.v1.SetKafkaSinkResponse
-	(*PushToken)(nil),                    // 268: stentor.v1.PushToken
-	(*PushPreferences)(nil),              // 269: stentor.v1.PushPreferences
-	(*QuietHours)(nil),                   // 270: stentor.v1.QuietHours
-	(*PushSettings)(nil),                 // 271: stentor.v1.PushSettings
-	(*PushDevice)(nil),                   // 272: stentor.v1.PushDevice
-	(*GetPushKeyRequest)(nil),            // 273: stentor.v1.GetPushKeyRequest
-	(*GetPushKeyResponse)(nil),           // 274: stentor.v1.GetPushKeyResponse
-	(*RegisterPushRequest)(nil),          // 275: stentor.v1.RegisterPushRequest
-	(*UnregisterPushRequest)(nil),        // 276: stentor.v1.UnregisterPushRequest
-	(*GetPushSettingsRequest)(nil),       // 277: stentor.v1.GetPushSettingsRequest
-	(*SetPushPreferencesRequest)(nil),    // 278: stentor.v1.SetPushPreferencesRequest
-	(*ExplainPushRequest)(nil),           // 279: stentor.v1.ExplainPushRequest
-	(*ExplainPushResponse)(nil),          // 280: stentor.v1.ExplainPushResponse
-	(*PushDecision)(nil),                 // 281: stentor.v1.PushDecision
-	(*PushAttempt)(nil),                  // 282: stentor.v1.PushAttempt
-	(*TestPushRequest)(nil),              // 283: stentor.v1.TestPushRequest
-	(*TestPushResponse)(nil),             // 284: stentor.v1.TestPushResponse
-	(*PushPayload)(nil),                  // 285: stentor.v1.PushPayload
-	(*GetPushDeliveryRequest)(nil),       // 286: stentor.v1.GetPushDeliveryRequest
-	(*SetPushDeliveryRequest)(nil),       // 287: stentor.v1.SetPushDeliveryRequest
-	(*PushDelivery)(nil),                 // 288: stentor.v1.PushDelivery
-	(*GetPushProvidersRequest)(nil),      // 289: stentor.v1.GetPushProvidersRequest
-	(*SetPushProvidersRequest)(nil),      // 290: stentor.v1.SetPushProvidersRequest
-	(*PushTexts)(nil),                    // 291: stentor.v1.PushTexts
-	(*SetVapid)(nil),                     // 292: stentor.v1.SetVapid
-	(*SetApns)(nil),                      // 293: stentor.v1.SetApns
-	(*SetFcm)(nil),                       // 294: stentor.v1.SetFcm
-	(*PushProviders)(nil),                // 295: stentor.v1.PushProviders
-	(*WebPushProvider)(nil),              // 296: stentor.v1.WebPushProvider
-	(*ApnsProvider)(nil),                 // 297: stentor.v1.ApnsProvider
-	(*FcmProvider)(nil),                  // 298: stentor.v1.FcmProvider
-	(*SearchRequest)(nil),                // 299: stentor.v1.SearchRequest
-	(*SearchResponse)(nil),               // 300: stentor.v1.SearchResponse
-	(*SearchHit)(nil),                    // 301: stentor.v1.SearchHit
-	(*Highlight)(nil),                    // 302: stentor.v1.Highlight
-	(*GetSearchStatusRequest)(nil),       // 303: stentor.v1.GetSearchStatusRequest
-	(*SearchStatus)(nil),                 // 304: stentor.v1.SearchStatus
-	(*ChangeSearchRequest)(nil),          // 305: stentor.v1.ChangeSearchRequest
-	(*SearchLanguages)(nil),              // 306: stentor.v1.SearchLanguages
-	(*ChangeSearchResponse)(nil),         // 307: stentor.v1.ChangeSearchResponse
-	(*GetContentChecksRequest)(nil),      // 308: stentor.v1.GetContentChecksRequest
-	(*ContentChecks)(nil),                // 309: stentor.v1.ContentChecks
-	(*WordFilter)(nil),                   // 310: stentor.v1.WordFilter
-	(*PutWordFilterRequest)(nil),         // 311: stentor.v1.PutWordFilterRequest
-	(*SendHook)(nil),                     // 312: stentor.v1.SendHook
-	(*SetSendHookRequest)(nil),           // 313: stentor.v1.SetSendHookRequest
-	(*SetSendHookResponse)(nil),          // 314: stentor.v1.SetSendHookResponse
-	(*ReportRequest)(nil),                // 315: stentor.v1.ReportRequest
-	(*ReportResponse)(nil),               // 316: stentor.v1.ReportResponse
-	(*Complaint)(nil),                    // 317: stentor.v1.Complaint
-	(*Resolution)(nil),                   // 318: stentor.v1.Resolution
-	(*Report)(nil),                       // 319: stentor.v1.Report
-	(*ListReportsRequest)(nil),           // 320: stentor.v1.ListReportsRequest
-	(*ListReportsResponse)(nil),          // 321: stentor.v1.ListReportsResponse
-	(*CountReportsRequest)(nil),          // 322: stentor.v1.CountReportsRequest
-	(*CountReportsResponse)(nil),         // 323: stentor.v1.CountReportsResponse
-	(*GetReportRequest)(nil),             // 324: stentor.v1.GetReportRequest
-	(*GetReportResponse)(nil),            // 325: stentor.v1.GetReportResponse
-	(*ResolveReportRequest)(nil),         // 326: stentor.v1.ResolveReportRequest
-	(*AuditRecord)(nil),                  // 327: stentor.v1.AuditRecord
-	(*ListAuditRecordsRequest)(nil),      // 328: stentor.v1.ListAuditRecordsRequest
-	(*ListAuditRecordsResponse)(nil),     // 329: stentor.v1.ListAuditRecordsResponse
-	(*SetAuditRetentionRequest)(nil),     // 330: stentor.v1.SetAuditRetentionRequest
-	(*SetAuditRetentionResponse)(nil),    // 331: stentor.v1.SetAuditRetentionResponse
-	(*CallState)(nil),                    // 332: stentor.v1.CallState
-	(*CallDevice)(nil),                   // 333: stentor.v1.CallDevice
-	(*StartCallRequest)(nil),             // 334: stentor.v1.StartCallRequest
-	(*JoinCallRequest)(nil),              // 335: stentor.v1.JoinCallRequest
-	(*JoinCallResponse)(nil),             // 336: stentor.v1.JoinCallResponse
-	(*IceServer)(nil),                    // 337: stentor.v1.IceServer
-	(*LiveKitAccess)(nil),                // 338: stentor.v1.LiveKitAccess
-	(*DeclineCallRequest)(nil),           // 339: stentor.v1.DeclineCallRequest
-	(*LeaveCallRequest)(nil),             // 340: stentor.v1.LeaveCallRequest
-	(*EndCallRequest)(nil),               // 341: stentor.v1.EndCallRequest
-	(*RenewCallRequest)(nil),             // 342: stentor.v1.RenewCallRequest
-	(*GetCallRequest)(nil),               // 343: stentor.v1.GetCallRequest
-	(*CallResponse)(nil),                 // 344: stentor.v1.CallResponse
-	(*EnableEncryptionRequest)(nil),      // 345: stentor.v1.EnableEncryptionRequest
-	(*CommitRequest)(nil),                // 346: stentor.v1.CommitRequest
-	(*CommitResponse)(nil),               // 347: stentor.v1.CommitResponse
-	(*AnnotateRequest)(nil),              // 348: stentor.v1.AnnotateRequest
-	(*GetGroupRequest)(nil),              // 349: stentor.v1.GetGroupRequest
-	(*GetGroupResponse)(nil),             // 350: stentor.v1.GetGroupResponse
-	(*WelcomeRequest)(nil),               // 351: stentor.v1.WelcomeRequest
-	(*GetWelcomeResponse)(nil),           // 352: stentor.v1.GetWelcomeResponse
-	(*ConfirmWelcomeResponse)(nil),       // 353: stentor.v1.ConfirmWelcomeResponse
-	(*ListGroupKeysRequest)(nil),         // 354: stentor.v1.ListGroupKeysRequest
-	(*ListGroupKeysResponse)(nil),        // 355: stentor.v1.ListGroupKeysResponse
-	(*UserKeys)(nil),                     // 356: stentor.v1.UserKeys
-	(*DeviceKey)(nil),                    // 357: stentor.v1.DeviceKey
-	(*ClaimKeyPackagesRequest)(nil),      // 358: stentor.v1.ClaimKeyPackagesRequest
-	(*ClaimKeyPackagesResponse)(nil),     // 359: stentor.v1.ClaimKeyPackagesResponse
-	(*DeviceKeyPackage)(nil),             // 360: stentor.v1.DeviceKeyPackage
-	(*GetKeysRequest)(nil),               // 361: stentor.v1.GetKeysRequest
-	(*GetKeysResponse)(nil),              // 362: stentor.v1.GetKeysResponse
-	(*PublishKeysRequest)(nil),           // 363: stentor.v1.PublishKeysRequest
-	(*PublishKeysResponse)(nil),          // 364: stentor.v1.PublishKeysResponse
-	(*ShareSecretsRequest)(nil),          // 365: stentor.v1.ShareSecretsRequest
-	(*ShareSecretsResponse)(nil),         // 366: stentor.v1.ShareSecretsResponse
-	(*PutArchivePartRequest)(nil),        // 367: stentor.v1.PutArchivePartRequest
-	(*PutArchivePartResponse)(nil),       // 368: stentor.v1.PutArchivePartResponse
-	(*ListArchivePartsRequest)(nil),      // 369: stentor.v1.ListArchivePartsRequest
-	(*ListArchivePartsResponse)(nil),     // 370: stentor.v1.ListArchivePartsResponse
-	(*ArchivePart)(nil),                  // 371: stentor.v1.ArchivePart
-	(*GetArchivePartRequest)(nil),        // 372: stentor.v1.GetArchivePartRequest
-	(*GetArchivePartResponse)(nil),       // 373: stentor.v1.GetArchivePartResponse
-	(*ListExpiredCommitsRequest)(nil),    // 374: stentor.v1.ListExpiredCommitsRequest
-	(*ListExpiredCommitsResponse)(nil),   // 375: stentor.v1.ListExpiredCommitsResponse
-	(*ExpiredCommit)(nil),                // 376: stentor.v1.ExpiredCommit
-	(*GetDeletionRequest)(nil),           // 377: stentor.v1.GetDeletionRequest
-	(*GetDeletionResponse)(nil),          // 378: stentor.v1.GetDeletionResponse
-	(*ReportMissingRequest)(nil),         // 379: stentor.v1.ReportMissingRequest
-	(*ReportMissingResponse)(nil),        // 380: stentor.v1.ReportMissingResponse
-	(*AskResendRequest)(nil),             // 381: stentor.v1.AskResendRequest
-	(*WantedEvents)(nil),                 // 382: stentor.v1.WantedEvents
-	(*AskResendResponse)(nil),            // 383: stentor.v1.AskResendResponse
-	(*ListResendNoticesRequest)(nil),     // 384: stentor.v1.ListResendNoticesRequest
-	(*ListResendNoticesResponse)(nil),    // 385: stentor.v1.ListResendNoticesResponse
-	(*ListResendRequestsRequest)(nil),    // 386: stentor.v1.ListResendRequestsRequest
-	(*ListResendRequestsResponse)(nil),   // 387: stentor.v1.ListResendRequestsResponse
-	(*ResendRequest)(nil),                // 388: stentor.v1.ResendRequest
-	(*PutCopiesRequest)(nil),             // 389: stentor.v1.PutCopiesRequest
-	(*EventCopy)(nil),                    // 390: stentor.v1.EventCopy
-	(*PutCopiesResponse)(nil),            // 391: stentor.v1.PutCopiesResponse
-	(*GetCopiesRequest)(nil),             // 392: stentor.v1.GetCopiesRequest
-	(*GetCopiesResponse)(nil),            // 393: stentor.v1.GetCopiesResponse
-	(*CopyBatch)(nil),                    // 394: stentor.v1.CopyBatch
-	(*Bot)(nil),                          // 395: stentor.v1.Bot
-	(*CreateBotRequest)(nil),             // 396: stentor.v1.CreateBotRequest
-	(*BotWithToken)(nil),                 // 397: stentor.v1.BotWithToken
-	(*ListBotsRequest)(nil),              // 398: stentor.v1.ListBotsRequest
-	(*ListBotsResponse)(nil),             // 399: stentor.v1.ListBotsResponse
-	(*UpdateBotRequest)(nil),             // 400: stentor.v1.UpdateBotRequest
-	(*ReplaceBotTokenRequest)(nil),       // 401: stentor.v1.ReplaceBotTokenRequest
-	(*RemoveBotRequest)(nil),             // 402: stentor.v1.RemoveBotRequest
-	(*RemoveBotResponse)(nil),            // 403: stentor.v1.RemoveBotResponse
-	(*GetBotAddressRequest)(nil),         // 404: stentor.v1.GetBotAddressRequest
-	(*BotAddress)(nil),                   // 405: stentor.v1.BotAddress
-	(*BotInbox)(nil),                     // 406: stentor.v1.BotInbox
-	(*BotCommand)(nil),                   // 407: stentor.v1.BotCommand
-	(*ListConversationBotsRequest)(nil),  // 408: stentor.v1.ListConversationBotsRequest
-	(*ListConversationBotsResponse)(nil), // 409: stentor.v1.ListConversationBotsResponse
-	(*ConversationBot)(nil),              // 410: stentor.v1.ConversationBot
-	(*PressButtonRequest)(nil),           // 411: stentor.v1.PressButtonRequest
-	(*InvokeRequest)(nil),                // 412: stentor.v1.InvokeRequest
-	(*QueuedUpdate)(nil),                 // 413: stentor.v1.QueuedUpdate
-	(*LaunchMiniAppRequest)(nil),         // 414: stentor.v1.LaunchMiniAppRequest
-	(*LaunchMiniAppResponse)(nil),        // 415: stentor.v1.LaunchMiniAppResponse
-	(*MiniAppResultRequest)(nil),         // 416: stentor.v1.MiniAppResultRequest
-	(*GetMeRequest)(nil),                 // 417: stentor.v1.GetMeRequest
-	(*GetMeResponse)(nil),                // 418: stentor.v1.GetMeResponse
-	(*GetUpdatesRequest)(nil),            // 419: stentor.v1.GetUpdatesRequest
-	(*GetUpdatesResponse)(nil),           // 420: stentor.v1.GetUpdatesResponse
-	(*BotUpdate)(nil),                    // 421: stentor.v1.BotUpdate
-	(*SetCommandsRequest)(nil),           // 422: stentor.v1.SetCommandsRequest
-	(*SetCommandsResponse)(nil),          // 423: stentor.v1.SetCommandsResponse
-	(*SetBotWebhookRequest)(nil),         // 424: stentor.v1.SetBotWebhookRequest
-	(*AllowedUpdates)(nil),               // 425: stentor.v1.AllowedUpdates
-	(*SetBotWebhookResponse)(nil),        // 426: stentor.v1.SetBotWebhookResponse
-	(*BotAnswerRequest)(nil),             // 427: stentor.v1.BotAnswerRequest
-	(*BotAnswerResponse)(nil),            // 428: stentor.v1.BotAnswerResponse
-	(*StreamTextRequest)(nil),            // 429: stentor.v1.StreamTextRequest
-	(*StreamTextResponse)(nil),           // 430: stentor.v1.StreamTextResponse
-	(*ResolveNumberRequest)(nil),         // 431: stentor.v1.ResolveNumberRequest
-	(*ResolveNumberResponse)(nil),        // 432: stentor.v1.ResolveNumberResponse
-	(*GetCardsRequest)(nil),              // 433: stentor.v1.GetCardsRequest
-	(*GetCardsResponse)(nil),             // 434: stentor.v1.GetCardsResponse
-	(*CardState)(nil),                    // 435: stentor.v1.CardState
-	(*TaskState)(nil),                    // 436: stentor.v1.TaskState
-	(*Attendee)(nil),                     // 437: stentor.v1.Attendee
-	(*ChangeTaskRequest)(nil),            // 438: stentor.v1.ChangeTaskRequest
-	(*RespondRequest)(nil),               // 439: stentor.v1.RespondRequest
-	(*GetCalendarFileRequest)(nil),       // 440: stentor.v1.GetCalendarFileRequest
-	(*CalendarFile)(nil),                 // 441: stentor.v1.CalendarFile
-	(*Payment)(nil),                      // 442: stentor.v1.Payment
-	(*CheckoutRequest)(nil),              // 443: stentor.v1.CheckoutRequest
-	(*CheckoutResponse)(nil),             // 444: stentor.v1.CheckoutResponse
-	(*ConfirmCheckoutRequest)(nil),       // 445: stentor.v1.ConfirmCheckoutRequest
-	(*ListPaymentsRequest)(nil),          // 446: stentor.v1.ListPaymentsRequest
-	(*ListPaymentsResponse)(nil),         // 447: stentor.v1.ListPaymentsResponse
-	(*SetPaymentProviderRequest)(nil),    // 448: stentor.v1.SetPaymentProviderRequest
-	(*GetPaymentProviderRequest)(nil),    // 449: stentor.v1.GetPaymentProviderRequest
-	(*PaymentProvider)(nil),              // 450: stentor.v1.PaymentProvider
-	nil,                                  // 451: stentor.v1.Policy.DevicesPerKindEntry
-	nil,                                  // 452: stentor.v1.SetPushProvidersRequest.TranslationsEntry
-	nil,                                  // 453: stentor.v1.PushTexts.TextsEntry
-	nil,                                  // 454: stentor.v1.PushProviders.TranslationsEntry
-	nil,                                  // 455: stentor.v1.ListBotsResponse.InboxesEntry
-	nil,                                  // 456: stentor.v1.BotUpdate.NamesEntry
-	(*Sent)(nil),                         // 457: stentor.v1.Sent
-	(*SendRefused)(nil),                  // 458: stentor.v1.SendRefused
-	(*Cursor)(nil),                       // 459: stentor.v1.Cursor
-	(*Event)(nil),                        // 460: stentor.v1.Event
-	(*Refusal)(nil),                      // 461: stentor.v1.Refusal
-	(*ContactsChanged)(nil),              // 462: stentor.v1.ContactsChanged
-	(*ConversationView)(nil),             // 463: stentor.v1.ConversationView
-	(*ReceivedPosition)(nil),             // 464: stentor.v1.ReceivedPosition
-	(*Signaled)(nil),                     // 465: stentor.v1.Signaled
-	(*StreamsDelayed)(nil),               // 466: stentor.v1.StreamsDelayed
-	(*Conversation)(nil),                 // 467: stentor.v1.Conversation
-	(EncryptionMode)(0),                  // 468: stentor.v1.EncryptionMode
-	(Role)(0),                            // 469: stentor.v1.Role
-	(*Profile)(nil),                      // 470: stentor.v1.Profile
-	(*Send)(nil),                         // 471: stentor.v1.Send
-	(ConversationKind)(0),                // 472: stentor.v1.ConversationKind
-	(*UserProfile)(nil),                  // 473: stentor.v1.UserProfile
-	(FileKind)(0),                        // 474: stentor.v1.FileKind
-	(PushLevel)(0),                       // 475: stentor.v1.PushLevel
-	(*CommitEvent)(nil),                  // 476: stentor.v1.CommitEvent
-	(*SeqRange)(nil),                     // 477: stentor.v1.SeqRange
-	(Attendance)(0),                      // 478: stentor.v1.Attendance
-	(PaymentStatus)(0),                   // 479: stentor.v1.PaymentStatus
-	(*descriptorpb.MethodOptions)(nil),   // 480: google.protobuf.MethodOptions
-	(*CreateRequest)(nil),                // 481: stentor.v1.CreateRequest
-	(*ParticipantRequest)(nil),           // 482: stentor.v1.ParticipantRequest
-	(*ShowRequest)(nil),                  // 483: stentor.v1.ShowRequest
-	(*ListRequest)(nil),                  // 484: stentor.v1.ListRequest
-	(*ListParticipantsRequest)(nil),      // 485: stentor.v1.ListParticipantsRequest
-	(*UpdateRequest)(nil),                // 486: stentor.v1.UpdateRequest
-	(*SetPermissionsRequest)(nil),        // 487: stentor.v1.SetPermissionsRequest
-	(*RestrictRequest)(nil),              // 488: stentor.v1.RestrictRequest
-	(*ListBansRequest)(nil),              // 489: stentor.v1.ListBansRequest
-	(*CreateLinkRequest)(nil),            // 490: stentor.v1.CreateLinkRequest
-	(*ListLinksRequest)(nil),             // 491: stentor.v1.ListLinksRequest
-	(*RevokeLinkRequest)(nil),            // 492: stentor.v1.RevokeLinkRequest
-	(*JoinRequest)(nil),                  // 493: stentor.v1.JoinRequest
-	(*ListApplicantsRequest)(nil),        // 494: stentor.v1.ListApplicantsRequest
-	(*AnswerApplicantRequest)(nil),       // 495: stentor.v1.AnswerApplicantRequest
-	(*ExplainRequest)(nil),               // 496: stentor.v1.ExplainRequest
-	(*ReactRequest)(nil),                 // 497: stentor.v1.ReactRequest
-	(*EditRequest)(nil),                  // 498: stentor.v1.EditRequest
-	(*DeleteRequest)(nil),                // 499: stentor.v1.DeleteRequest
-	(*Signal)(nil),                       // 500: stentor.v1.Signal
-	(*PinRequest)(nil),                   // 501: stentor.v1.PinRequest
-	(*VoteRequest)(nil),                  // 502: stentor.v1.VoteRequest
-	(*EndPollRequest)(nil),               // 503: stentor.v1.EndPollRequest
-	(*ScheduleRequest)(nil),              // 504: stentor.v1.ScheduleRequest
-	(*UnscheduleRequest)(nil),            // 505: stentor.v1.UnscheduleRequest
-	(*ListScheduledRequest)(nil),         // 506: stentor.v1.ListScheduledRequest
-	(*HistoryRequest)(nil),               // 507: stentor.v1.HistoryRequest
-	(*ReadThreadRequest)(nil),            // 508: stentor.v1.ReadThreadRequest
-	(*CountReceiptsRequest)(nil),         // 509: stentor.v1.CountReceiptsRequest
-	(*SendStateRequest)(nil),             // 510: stentor.v1.SendStateRequest
-	(*MoveCursors)(nil),                  // 511: stentor.v1.MoveCursors
-	(*UpdateProfileRequest)(nil),         // 512: stentor.v1.UpdateProfileRequest
-	(*GetProfilesRequest)(nil),           // 513: stentor.v1.GetProfilesRequest
-	(*SetViewRequest)(nil),               // 514: stentor.v1.SetViewRequest
-	(*BlockRequest)(nil),                 // 515: stentor.v1.BlockRequest
-	(*ListBlockedRequest)(nil),           // 516: stentor.v1.ListBlockedRequest
-	(*GetPresenceRequest)(nil),           // 517: stentor.v1.GetPresenceRequest
-	(*SetPresenceRequest)(nil),           // 518: stentor.v1.SetPresenceRequest
-	(*CreateResponse)(nil),               // 519: stentor.v1.CreateResponse
-	(*ParticipantResponse)(nil),          // 520: stentor.v1.ParticipantResponse
-	(*ListResponse)(nil),                 // 521: stentor.v1.ListResponse
-	(*ListParticipantsResponse)(nil),     // 522: stentor.v1.ListParticipantsResponse
-	(*UpdateResponse)(nil),               // 523: stentor.v1.UpdateResponse
-	(*ListBansResponse)(nil),             // 524: stentor.v1.ListBansResponse
-	(*CreateLinkResponse)(nil),           // 525: stentor.v1.CreateLinkResponse
-	(*ListLinksResponse)(nil),            // 526: stentor.v1.ListLinksResponse
-	(*JoinResponse)(nil),                 // 527: stentor.v1.JoinResponse
-	(*ListApplicantsResponse)(nil),       // 528: stentor.v1.ListApplicantsResponse
-	(*ExplainResponse)(nil),              // 529: stentor.v1.ExplainResponse
-	(*RelateResponse)(nil),               // 530: stentor.v1.RelateResponse
-	(*ScheduleResponse)(nil),             // 531: stentor.v1.ScheduleResponse
-	(*UnscheduleResponse)(nil),           // 532: stentor.v1.UnscheduleResponse
-	(*ListScheduledResponse)(nil),        // 533: stentor.v1.ListScheduledResponse
-	(*HistoryResponse)(nil),              // 534: stentor.v1.HistoryResponse
-	(*ReadThreadResponse)(nil),           // 535: stentor.v1.ReadThreadResponse
-	(*CountReceiptsResponse)(nil),        // 536: stentor.v1.CountReceiptsResponse
-	(*SendStateResponse)(nil),            // 537: stentor.v1.SendStateResponse
-	(*CursorsMoved)(nil),                 // 538: stentor.v1.CursorsMoved
-	(*UpdateProfileResponse)(nil),        // 539: stentor.v1.UpdateProfileResponse
-	(*GetProfilesResponse)(nil),          // 540: stentor.v1.GetProfilesResponse
-	(*SetViewResponse)(nil),              // 541: stentor.v1.SetViewResponse
-	(*BlockResponse)(nil),                // 542: stentor.v1.BlockResponse
-	(*ListBlockedResponse)(nil),          // 543: stentor.v1.ListBlockedResponse
-	(*GetPresenceResponse)(nil),          // 544: stentor.v1.GetPresenceResponse
-	(*SetPresenceResponse)(nil),          // 545: stentor.v1.SetPresenceResponse
+	(*RenewTokenRequest)(nil),            // 211: stentor.v1.RenewTokenRequest
+	(*RenewTokenResponse)(nil),           // 212: stentor.v1.RenewTokenResponse
+	(*SetUserAvatarRequest)(nil),         // 213: stentor.v1.SetUserAvatarRequest
+	(*SetConversationAvatarRequest)(nil), // 214: stentor.v1.SetConversationAvatarRequest
+	(*SetAvatarResponse)(nil),            // 215: stentor.v1.SetAvatarResponse
+	(*GetUserAvatarRequest)(nil),         // 216: stentor.v1.GetUserAvatarRequest
+	(*GetConversationAvatarRequest)(nil), // 217: stentor.v1.GetConversationAvatarRequest
+	(*Avatar)(nil),                       // 218: stentor.v1.Avatar
+	(*SignOutRequest)(nil),               // 219: stentor.v1.SignOutRequest
+	(*SignOutResponse)(nil),              // 220: stentor.v1.SignOutResponse
+	(*CreateSignInCodeRequest)(nil),      // 221: stentor.v1.CreateSignInCodeRequest
+	(*CreateSignInCodeResponse)(nil),     // 222: stentor.v1.CreateSignInCodeResponse
+	(*RedeemSignInCodeRequest)(nil),      // 223: stentor.v1.RedeemSignInCodeRequest
+	(*RedeemSignInCodeResponse)(nil),     // 224: stentor.v1.RedeemSignInCodeResponse
+	(*File)(nil),                         // 225: stentor.v1.File
+	(*FileKey)(nil),                      // 226: stentor.v1.FileKey
+	(*GetFilesRequest)(nil),              // 227: stentor.v1.GetFilesRequest
+	(*GetFilesResponse)(nil),             // 228: stentor.v1.GetFilesResponse
+	(*ListFilesRequest)(nil),             // 229: stentor.v1.ListFilesRequest
+	(*ListFilesResponse)(nil),            // 230: stentor.v1.ListFilesResponse
+	(*CopyFileRequest)(nil),              // 231: stentor.v1.CopyFileRequest
+	(*FeedEntry)(nil),                    // 232: stentor.v1.FeedEntry
+	(*GroupTokenRequest)(nil),            // 233: stentor.v1.GroupTokenRequest
+	(*GroupTokenResponse)(nil),           // 234: stentor.v1.GroupTokenResponse
+	(*ListGroupsRequest)(nil),            // 235: stentor.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),           // 236: stentor.v1.ListGroupsResponse
+	(*ConsumerStatus)(nil),               // 237: stentor.v1.ConsumerStatus
+	(*ResetGroupRequest)(nil),            // 238: stentor.v1.ResetGroupRequest
+	(*ResetGroupResponse)(nil),           // 239: stentor.v1.ResetGroupResponse
+	(*DeleteGroupRequest)(nil),           // 240: stentor.v1.DeleteGroupRequest
+	(*DeleteGroupResponse)(nil),          // 241: stentor.v1.DeleteGroupResponse
+	(*PullRequest)(nil),                  // 242: stentor.v1.PullRequest
+	(*PullResponse)(nil),                 // 243: stentor.v1.PullResponse
+	(*AckRequest)(nil),                   // 244: stentor.v1.AckRequest
+	(*AckResponse)(nil),                  // 245: stentor.v1.AckResponse
+	(*DeliveryFilter)(nil),               // 246: stentor.v1.DeliveryFilter
+	(*WebhookSettings)(nil),              // 247: stentor.v1.WebhookSettings
+	(*Webhook)(nil),                      // 248: stentor.v1.Webhook
+	(*DeliveryStatus)(nil),               // 249: stentor.v1.DeliveryStatus
+	(*CreateWebhookRequest)(nil),         // 250: stentor.v1.CreateWebhookRequest
+	(*WebhookWithSecret)(nil),            // 251: stentor.v1.WebhookWithSecret
+	(*ListWebhooksRequest)(nil),          // 252: stentor.v1.ListWebhooksRequest
+	(*ListWebhooksResponse)(nil),         // 253: stentor.v1.ListWebhooksResponse
+	(*UpdateWebhookRequest)(nil),         // 254: stentor.v1.UpdateWebhookRequest
+	(*RemoveWebhookRequest)(nil),         // 255: stentor.v1.RemoveWebhookRequest
+	(*RemoveWebhookResponse)(nil),        // 256: stentor.v1.RemoveWebhookResponse
+	(*RotateWebhookSecretRequest)(nil),   // 257: stentor.v1.RotateWebhookSecretRequest
+	(*TestWebhookRequest)(nil),           // 258: stentor.v1.TestWebhookRequest
+	(*TestWebhookResponse)(nil),          // 259: stentor.v1.TestWebhookResponse
+	(*DeadLetter)(nil),                   // 260: stentor.v1.DeadLetter
+	(*ListDeadLettersRequest)(nil),       // 261: stentor.v1.ListDeadLettersRequest
+	(*ListDeadLettersResponse)(nil),      // 262: stentor.v1.ListDeadLettersResponse
+	(*ResolveDeadLettersRequest)(nil),    // 263: stentor.v1.ResolveDeadLettersRequest
+	(*ResolveDeadLettersResponse)(nil),   // 264: stentor.v1.ResolveDeadLettersResponse
+	(*KafkaSink)(nil),                    // 265: stentor.v1.KafkaSink
+	(*GetKafkaSinkRequest)(nil),          // 266: stentor.v1.GetKafkaSinkRequest
+	(*GetKafkaSinkResponse)(nil),         // 267: stentor.v1.GetKafkaSinkResponse
+	(*SetKafkaSinkRequest)(nil),          // 268: stentor.v1.SetKafkaSinkRequest
+	(*SetKafkaSinkResponse)(nil),         // 269: stentor.v1.SetKafkaSinkResponse
+	(*PushToken)(nil),                    // 270: stentor.v1.PushToken
+	(*PushPreferences)(nil),              // 271: stentor.v1.PushPreferences
+	(*QuietHours)(nil),                   // 272: stentor.v1.QuietHours
+	(*PushSettings)(nil),                 // 273: stentor.v1.PushSettings
+	(*PushDevice)(nil),                   // 274: stentor.v1.PushDevice
+	(*GetPushKeyRequest)(nil),            // 275: stentor.v1.GetPushKeyRequest
+	(*GetPushKeyResponse)(nil),           // 276: stentor.v1.GetPushKeyResponse
+	(*RegisterPushRequest)(nil),          // 277: stentor.v1.RegisterPushRequest
+	(*UnregisterPushRequest)(nil),        // 278: stentor.v1.UnregisterPushRequest
+	(*GetPushSettingsRequest)(nil),       // 279: stentor.v1.GetPushSettingsRequest
+	(*SetPushPreferencesRequest)(nil),    // 280: stentor.v1.SetPushPreferencesRequest
+	(*ExplainPushRequest)(nil),           // 281: stentor.v1.ExplainPushRequest
+	(*ExplainPushResponse)(nil),          // 282: stentor.v1.ExplainPushResponse
+	(*PushDecision)(nil),                 // 283: stentor.v1.PushDecision
+	(*PushAttempt)(nil),                  // 284: stentor.v1.PushAttempt
+	(*TestPushRequest)(nil),              // 285: stentor.v1.TestPushRequest
+	(*TestPushResponse)(nil),             // 286: stentor.v1.TestPushResponse
+	(*PushPayload)(nil),                  // 287: stentor.v1.PushPayload
+	(*GetPushDeliveryRequest)(nil),       // 288: stentor.v1.GetPushDeliveryRequest
+	(*SetPushDeliveryRequest)(nil),       // 289: stentor.v1.SetPushDeliveryRequest
+	(*PushDelivery)(nil),                 // 290: stentor.v1.PushDelivery
+	(*GetPushProvidersRequest)(nil),      // 291: stentor.v1.GetPushProvidersRequest
+	(*SetPushProvidersRequest)(nil),      // 292: stentor.v1.SetPushProvidersRequest
+	(*PushTexts)(nil),                    // 293: stentor.v1.PushTexts
+	(*SetVapid)(nil),                     // 294: stentor.v1.SetVapid
+	(*SetApns)(nil),                      // 295: stentor.v1.SetApns
+	(*SetFcm)(nil),                       // 296: stentor.v1.SetFcm
+	(*PushProviders)(nil),                // 297: stentor.v1.PushProviders
+	(*WebPushProvider)(nil),              // 298: stentor.v1.WebPushProvider
+	(*ApnsProvider)(nil),                 // 299: stentor.v1.ApnsProvider
+	(*FcmProvider)(nil),                  // 300: stentor.v1.FcmProvider
+	(*SearchRequest)(nil),                // 301: stentor.v1.SearchRequest
+	(*SearchResponse)(nil),               // 302: stentor.v1.SearchResponse
+	(*SearchHit)(nil),                    // 303: stentor.v1.SearchHit
+	(*Highlight)(nil),                    // 304: stentor.v1.Highlight
+	(*GetSearchStatusRequest)(nil),       // 305: stentor.v1.GetSearchStatusRequest
+	(*SearchStatus)(nil),                 // 306: stentor.v1.SearchStatus
+	(*ChangeSearchRequest)(nil),          // 307: stentor.v1.ChangeSearchRequest
+	(*SearchLanguages)(nil),              // 308: stentor.v1.SearchLanguages
+	(*ChangeSearchResponse)(nil),         // 309: stentor.v1.ChangeSearchResponse
+	(*GetContentChecksRequest)(nil),      // 310: stentor.v1.GetContentChecksRequest
+	(*ContentChecks)(nil),                // 311: stentor.v1.ContentChecks
+	(*WordFilter)(nil),                   // 312: stentor.v1.WordFilter
+	(*PutWordFilterRequest)(nil),         // 313: stentor.v1.PutWordFilterRequest
+	(*SendHook)(nil),                     // 314: stentor.v1.SendHook
+	(*SetSendHookRequest)(nil),           // 315: stentor.v1.SetSendHookRequest
+	(*SetSendHookResponse)(nil),          // 316: stentor.v1.SetSendHookResponse
+	(*ReportRequest)(nil),                // 317: stentor.v1.ReportRequest
+	(*ReportResponse)(nil),               // 318: stentor.v1.ReportResponse
+	(*Complaint)(nil),                    // 319: stentor.v1.Complaint
+	(*Resolution)(nil),                   // 320: stentor.v1.Resolution
+	(*Report)(nil),                       // 321: stentor.v1.Report
+	(*ListReportsRequest)(nil),           // 322: stentor.v1.ListReportsRequest
+	(*ListReportsResponse)(nil),          // 323: stentor.v1.ListReportsResponse
+	(*CountReportsRequest)(nil),          // 324: stentor.v1.CountReportsRequest
+	(*CountReportsResponse)(nil),         // 325: stentor.v1.CountReportsResponse
+	(*GetReportRequest)(nil),             // 326: stentor.v1.GetReportRequest
+	(*GetReportResponse)(nil),            // 327: stentor.v1.GetReportResponse
+	(*ResolveReportRequest)(nil),         // 328: stentor.v1.ResolveReportRequest
+	(*AuditRecord)(nil),                  // 329: stentor.v1.AuditRecord
+	(*ListAuditRecordsRequest)(nil),      // 330: stentor.v1.ListAuditRecordsRequest
+	(*ListAuditRecordsResponse)(nil),     // 331: stentor.v1.ListAuditRecordsResponse
+	(*SetAuditRetentionRequest)(nil),     // 332: stentor.v1.SetAuditRetentionRequest
+	(*SetAuditRetentionResponse)(nil),    // 333: stentor.v1.SetAuditRetentionResponse
+	(*CallState)(nil),                    // 334: stentor.v1.CallState
+	(*CallDevice)(nil),                   // 335: stentor.v1.CallDevice
+	(*StartCallRequest)(nil),             // 336: stentor.v1.StartCallRequest
+	(*JoinCallRequest)(nil),              // 337: stentor.v1.JoinCallRequest
+	(*JoinCallResponse)(nil),             // 338: stentor.v1.JoinCallResponse
+	(*IceServer)(nil),                    // 339: stentor.v1.IceServer
+	(*LiveKitAccess)(nil),                // 340: stentor.v1.LiveKitAccess
+	(*DeclineCallRequest)(nil),           // 341: stentor.v1.DeclineCallRequest
+	(*LeaveCallRequest)(nil),             // 342: stentor.v1.LeaveCallRequest
+	(*EndCallRequest)(nil),               // 343: stentor.v1.EndCallRequest
+	(*RenewCallRequest)(nil),             // 344: stentor.v1.RenewCallRequest
+	(*GetCallRequest)(nil),               // 345: stentor.v1.GetCallRequest
+	(*CallResponse)(nil),                 // 346: stentor.v1.CallResponse
+	(*EnableEncryptionRequest)(nil),      // 347: stentor.v1.EnableEncryptionRequest
+	(*CommitRequest)(nil),                // 348: stentor.v1.CommitRequest
+	(*CommitResponse)(nil),               // 349: stentor.v1.CommitResponse
+	(*AnnotateRequest)(nil),              // 350: stentor.v1.AnnotateRequest
+	(*GetGroupRequest)(nil),              // 351: stentor.v1.GetGroupRequest
+	(*GetGroupResponse)(nil),             // 352: stentor.v1.GetGroupResponse
+	(*WelcomeRequest)(nil),               // 353: stentor.v1.WelcomeRequest
+	(*GetWelcomeResponse)(nil),           // 354: stentor.v1.GetWelcomeResponse
+	(*ConfirmWelcomeResponse)(nil),       // 355: stentor.v1.ConfirmWelcomeResponse
+	(*ListGroupKeysRequest)(nil),         // 356: stentor.v1.ListGroupKeysRequest
+	(*ListGroupKeysResponse)(nil),        // 357: stentor.v1.ListGroupKeysResponse
+	(*UserKeys)(nil),                     // 358: stentor.v1.UserKeys
+	(*DeviceKey)(nil),                    // 359: stentor.v1.DeviceKey
+	(*ClaimKeyPackagesRequest)(nil),      // 360: stentor.v1.ClaimKeyPackagesRequest
+	(*ClaimKeyPackagesResponse)(nil),     // 361: stentor.v1.ClaimKeyPackagesResponse
+	(*DeviceKeyPackage)(nil),             // 362: stentor.v1.DeviceKeyPackage
+	(*GetKeysRequest)(nil),               // 363: stentor.v1.GetKeysRequest
+	(*GetKeysResponse)(nil),              // 364: stentor.v1.GetKeysResponse
+	(*PublishKeysRequest)(nil),           // 365: stentor.v1.PublishKeysRequest
+	(*PublishKeysResponse)(nil),          // 366: stentor.v1.PublishKeysResponse
+	(*ShareSecretsRequest)(nil),          // 367: stentor.v1.ShareSecretsRequest
+	(*ShareSecretsResponse)(nil),         // 368: stentor.v1.ShareSecretsResponse
+	(*PutArchivePartRequest)(nil),        // 369: stentor.v1.PutArchivePartRequest
+	(*PutArchivePartResponse)(nil),       // 370: stentor.v1.PutArchivePartResponse
+	(*ListArchivePartsRequest)(nil),      // 371: stentor.v1.ListArchivePartsRequest
+	(*ListArchivePartsResponse)(nil),     // 372: stentor.v1.ListArchivePartsResponse
+	(*ArchivePart)(nil),                  // 373: stentor.v1.ArchivePart
+	(*GetArchivePartRequest)(nil),        // 374: stentor.v1.GetArchivePartRequest
+	(*GetArchivePartResponse)(nil),       // 375: stentor.v1.GetArchivePartResponse
+	(*ListExpiredCommitsRequest)(nil),    // 376: stentor.v1.ListExpiredCommitsRequest
+	(*ListExpiredCommitsResponse)(nil),   // 377: stentor.v1.ListExpiredCommitsResponse
+	(*ExpiredCommit)(nil),                // 378: stentor.v1.ExpiredCommit
+	(*GetDeletionRequest)(nil),           // 379: stentor.v1.GetDeletionRequest
+	(*GetDeletionResponse)(nil),          // 380: stentor.v1.GetDeletionResponse
+	(*ReportMissingRequest)(nil),         // 381: stentor.v1.ReportMissingRequest
+	(*ReportMissingResponse)(nil),        // 382: stentor.v1.ReportMissingResponse
+	(*AskResendRequest)(nil),             // 383: stentor.v1.AskResendRequest
+	(*WantedEvents)(nil),                 // 384: stentor.v1.WantedEvents
+	(*AskResendResponse)(nil),            // 385: stentor.v1.AskResendResponse
+	(*ListResendNoticesRequest)(nil),     // 386: stentor.v1.ListResendNoticesRequest
+	(*ListResendNoticesResponse)(nil),    // 387: stentor.v1.ListResendNoticesResponse
+	(*ListResendRequestsRequest)(nil),    // 388: stentor.v1.ListResendRequestsRequest
+	(*ListResendRequestsResponse)(nil),   // 389: stentor.v1.ListResendRequestsResponse
+	(*ResendRequest)(nil),                // 390: stentor.v1.ResendRequest
+	(*PutCopiesRequest)(nil),             // 391: stentor.v1.PutCopiesRequest
+	(*EventCopy)(nil),                    // 392: stentor.v1.EventCopy
+	(*PutCopiesResponse)(nil),            // 393: stentor.v1.PutCopiesResponse
+	(*GetCopiesRequest)(nil),             // 394: stentor.v1.GetCopiesRequest
+	(*GetCopiesResponse)(nil),            // 395: stentor.v1.GetCopiesResponse
+	(*CopyBatch)(nil),                    // 396: stentor.v1.CopyBatch
+	(*Bot)(nil),                          // 397: stentor.v1.Bot
+	(*CreateBotRequest)(nil),             // 398: stentor.v1.CreateBotRequest
+	(*BotWithToken)(nil),                 // 399: stentor.v1.BotWithToken
+	(*ListBotsRequest)(nil),              // 400: stentor.v1.ListBotsRequest
+	(*ListBotsResponse)(nil),             // 401: stentor.v1.ListBotsResponse
+	(*UpdateBotRequest)(nil),             // 402: stentor.v1.UpdateBotRequest
+	(*ReplaceBotTokenRequest)(nil),       // 403: stentor.v1.ReplaceBotTokenRequest
+	(*RemoveBotRequest)(nil),             // 404: stentor.v1.RemoveBotRequest
+	(*RemoveBotResponse)(nil),            // 405: stentor.v1.RemoveBotResponse
+	(*GetBotAddressRequest)(nil),         // 406: stentor.v1.GetBotAddressRequest
+	(*BotAddress)(nil),                   // 407: stentor.v1.BotAddress
+	(*BotInbox)(nil),                     // 408: stentor.v1.BotInbox
+	(*BotCommand)(nil),                   // 409: stentor.v1.BotCommand
+	(*ListConversationBotsRequest)(nil),  // 410: stentor.v1.ListConversationBotsRequest
+	(*ListConversationBotsResponse)(nil), // 411: stentor.v1.ListConversationBotsResponse
+	(*ConversationBot)(nil),              // 412: stentor.v1.ConversationBot
+	(*PressButtonRequest)(nil),           // 413: stentor.v1.PressButtonRequest
+	(*InvokeRequest)(nil),                // 414: stentor.v1.InvokeRequest
+	(*QueuedUpdate)(nil),                 // 415: stentor.v1.QueuedUpdate
+	(*LaunchMiniAppRequest)(nil),         // 416: stentor.v1.LaunchMiniAppRequest
+	(*LaunchMiniAppResponse)(nil),        // 417: stentor.v1.LaunchMiniAppResponse
+	(*MiniAppResultRequest)(nil),         // 418: stentor.v1.MiniAppResultRequest
+	(*GetMeRequest)(nil),                 // 419: stentor.v1.GetMeRequest
+	(*GetMeResponse)(nil),                // 420: stentor.v1.GetMeResponse
+	(*GetUpdatesRequest)(nil),            // 421: stentor.v1.GetUpdatesRequest
+	(*GetUpdatesResponse)(nil),           // 422: stentor.v1.GetUpdatesResponse
+	(*BotUpdate)(nil),                    // 423: stentor.v1.BotUpdate
+	(*SetCommandsRequest)(nil),           // 424: stentor.v1.SetCommandsRequest
+	(*SetCommandsResponse)(nil),          // 425: stentor.v1.SetCommandsResponse
+	(*SetBotWebhookRequest)(nil),         // 426: stentor.v1.SetBotWebhookRequest
+	(*AllowedUpdates)(nil),               // 427: stentor.v1.AllowedUpdates
+	(*SetBotWebhookResponse)(nil),        // 428: stentor.v1.SetBotWebhookResponse
+	(*BotAnswerRequest)(nil),             // 429: stentor.v1.BotAnswerRequest
+	(*BotAnswerResponse)(nil),            // 430: stentor.v1.BotAnswerResponse
+	(*StreamTextRequest)(nil),            // 431: stentor.v1.StreamTextRequest
+	(*StreamTextResponse)(nil),           // 432: stentor.v1.StreamTextResponse
+	(*AppendTextRequest)(nil),            // 433: stentor.v1.AppendTextRequest
+	(*AppendTextResponse)(nil),           // 434: stentor.v1.AppendTextResponse
+	(*GetTextRequest)(nil),               // 435: stentor.v1.GetTextRequest
+	(*GetTextResponse)(nil),              // 436: stentor.v1.GetTextResponse
+	(*ResolveNumberRequest)(nil),         // 437: stentor.v1.ResolveNumberRequest
+	(*ResolveNumberResponse)(nil),        // 438: stentor.v1.ResolveNumberResponse
+	(*GetCardsRequest)(nil),              // 439: stentor.v1.GetCardsRequest
+	(*GetCardsResponse)(nil),             // 440: stentor.v1.GetCardsResponse
+	(*CardState)(nil),                    // 441: stentor.v1.CardState
+	(*TaskState)(nil),                    // 442: stentor.v1.TaskState
+	(*Attendee)(nil),                     // 443: stentor.v1.Attendee
+	(*ChangeTaskRequest)(nil),            // 444: stentor.v1.ChangeTaskRequest
+	(*RespondRequest)(nil),               // 445: stentor.v1.RespondRequest
+	(*GetCalendarFileRequest)(nil),       // 446: stentor.v1.GetCalendarFileRequest
+	(*CalendarFile)(nil),                 // 447: stentor.v1.CalendarFile
+	(*Payment)(nil),                      // 448: stentor.v1.Payment
+	(*CheckoutRequest)(nil),              // 449: stentor.v1.CheckoutRequest
+	(*CheckoutResponse)(nil),             // 450: stentor.v1.CheckoutResponse
+	(*ConfirmCheckoutRequest)(nil),       // 451: stentor.v1.ConfirmCheckoutRequest
+	(*ListPaymentsRequest)(nil),          // 452: stentor.v1.ListPaymentsRequest
+	(*ListPaymentsResponse)(nil),         // 453: stentor.v1.ListPaymentsResponse
+	(*SetPaymentProviderRequest)(nil),    // 454: stentor.v1.SetPaymentProviderRequest
+	(*GetPaymentProviderRequest)(nil),    // 455: stentor.v1.GetPaymentProviderRequest
+	(*PaymentProvider)(nil),              // 456: stentor.v1.PaymentProvider
+	nil,                                  // 457: stentor.v1.FindConversationsRequest.FieldsEntry
+	nil,                                  // 458: stentor.v1.Policy.DevicesPerKindEntry
+	nil,                                  // 459: stentor.v1.SetPushProvidersRequest.TranslationsEntry
+	nil,                                  // 460: stentor.v1.PushTexts.TextsEntry
+	nil,                                  // 461: stentor.v1.PushProviders.TranslationsEntry
+	nil,                                  // 462: stentor.v1.ListBotsResponse.InboxesEntry
+	nil,                                  // 463: stentor.v1.BotUpdate.NamesEntry
+	(*Sent)(nil),                         // 464: stentor.v1.Sent
+	(*SendRefused)(nil),                  // 465: stentor.v1.SendRefused
+	(*Cursor)(nil),                       // 466: stentor.v1.Cursor
+	(*Event)(nil),                        // 467: stentor.v1.Event
+	(*Refusal)(nil),                      // 468: stentor.v1.Refusal
+	(*ContactsChanged)(nil),              // 469: stentor.v1.ContactsChanged
+	(*ConversationView)(nil),             // 470: stentor.v1.ConversationView
+	(*ReceivedPosition)(nil),             // 471: stentor.v1.ReceivedPosition
+	(*Signaled)(nil),                     // 472: stentor.v1.Signaled
+	(*StreamsDelayed)(nil),               // 473: stentor.v1.StreamsDelayed
+	(*Conversation)(nil),                 // 474: stentor.v1.Conversation
+	(EncryptionMode)(0),                  // 475: stentor.v1.EncryptionMode
+	(Role)(0),                            // 476: stentor.v1.Role
+	(*Profile)(nil),                      // 477: stentor.v1.Profile
+	(*Send)(nil),                         // 478: stentor.v1.Send
+	(ConversationKind)(0),                // 479: stentor.v1.ConversationKind
+	(*UserProfile)(nil),                  // 480: stentor.v1.UserProfile
+	(FileKind)(0),                        // 481: stentor.v1.FileKind
+	(PushLevel)(0),                       // 482: stentor.v1.PushLevel
+	(*CommitEvent)(nil),                  // 483: stentor.v1.CommitEvent
+	(*SeqRange)(nil),                     // 484: stentor.v1.SeqRange
+	(Attendance)(0),                      // 485: stentor.v1.Attendance
+	(PaymentStatus)(0),                   // 486: stentor.v1.PaymentStatus
+	(*descriptorpb.MethodOptions)(nil),   // 487: google.protobuf.MethodOptions
+	(*CreateRequest)(nil),                // 488: stentor.v1.CreateRequest
+	(*ParticipantRequest)(nil),           // 489: stentor.v1.ParticipantRequest
+	(*ShowRequest)(nil),                  // 490: stentor.v1.ShowRequest
+	(*ListRequest)(nil),                  // 491: stentor.v1.ListRequest
+	(*ListParticipantsRequest)(nil),      // 492: stentor.v1.ListParticipantsRequest
+	(*UpdateRequest)(nil),                // 493: stentor.v1.UpdateRequest
+	(*SetPermissionsRequest)(nil),        // 494: stentor.v1.SetPermissionsRequest
+	(*RestrictRequest)(nil),              // 495: stentor.v1.RestrictRequest
+	(*ListBansRequest)(nil),              // 496: stentor.v1.ListBansRequest
+	(*ListMutesRequest)(nil),             // 497: stentor.v1.ListMutesRequest
+	(*CreateLinkRequest)(nil),            // 498: stentor.v1.CreateLinkRequest
+	(*ListLinksRequest)(nil),             // 499: stentor.v1.ListLinksRequest
+	(*RevokeLinkRequest)(nil),            // 500: stentor.v1.RevokeLinkRequest
+	(*JoinRequest)(nil),                  // 501: stentor.v1.JoinRequest
+	(*ListApplicantsRequest)(nil),        // 502: stentor.v1.ListApplicantsRequest
+	(*AnswerApplicantRequest)(nil),       // 503: stentor.v1.AnswerApplicantRequest
+	(*ExplainRequest)(nil),               // 504: stentor.v1.ExplainRequest
+	(*ReactRequest)(nil),                 // 505: stentor.v1.ReactRequest
+	(*EditRequest)(nil),                  // 506: stentor.v1.EditRequest
+	(*DeleteRequest)(nil),                // 507: stentor.v1.DeleteRequest
+	(*Signal)(nil),                       // 508: stentor.v1.Signal
+	(*PinRequest)(nil),                   // 509: stentor.v1.PinRequest
+	(*VoteRequest)(nil),                  // 510: stentor.v1.VoteRequest
+	(*EndPollRequest)(nil),               // 511: stentor.v1.EndPollRequest
+	(*ScheduleRequest)(nil),              // 512: stentor.v1.ScheduleRequest
+	(*UnscheduleRequest)(nil),            // 513: stentor.v1.UnscheduleRequest
+	(*ListScheduledRequest)(nil),         // 514: stentor.v1.ListScheduledRequest
+	(*HistoryRequest)(nil),               // 515: stentor.v1.HistoryRequest
+	(*ReadThreadRequest)(nil),            // 516: stentor.v1.ReadThreadRequest
+	(*CountReceiptsRequest)(nil),         // 517: stentor.v1.CountReceiptsRequest
+	(*SendStateRequest)(nil),             // 518: stentor.v1.SendStateRequest
+	(*MoveCursors)(nil),                  // 519: stentor.v1.MoveCursors
+	(*UpdateProfileRequest)(nil),         // 520: stentor.v1.UpdateProfileRequest
+	(*GetProfilesRequest)(nil),           // 521: stentor.v1.GetProfilesRequest
+	(*SetViewRequest)(nil),               // 522: stentor.v1.SetViewRequest
+	(*BlockRequest)(nil),                 // 523: stentor.v1.BlockRequest
+	(*ListBlockedRequest)(nil),           // 524: stentor.v1.ListBlockedRequest
+	(*GetPresenceRequest)(nil),           // 525: stentor.v1.GetPresenceRequest
+	(*SetPresenceRequest)(nil),           // 526: stentor.v1.SetPresenceRequest
+	(*CreateResponse)(nil),               // 527: stentor.v1.CreateResponse
+	(*ParticipantResponse)(nil),          // 528: stentor.v1.ParticipantResponse
+	(*ListResponse)(nil),                 // 529: stentor.v1.ListResponse
+	(*ListParticipantsResponse)(nil),     // 530: stentor.v1.ListParticipantsResponse
+	(*UpdateResponse)(nil),               // 531: stentor.v1.UpdateResponse
+	(*ListBansResponse)(nil),             // 532: stentor.v1.ListBansResponse
+	(*ListMutesResponse)(nil),            // 533: stentor.v1.ListMutesResponse
+	(*CreateLinkResponse)(nil),           // 534: stentor.v1.CreateLinkResponse
+	(*ListLinksResponse)(nil),            // 535: stentor.v1.ListLinksResponse
+	(*JoinResponse)(nil),                 // 536: stentor.v1.JoinResponse
+	(*ListApplicantsResponse)(nil),       // 537: stentor.v1.ListApplicantsResponse
+	(*ExplainResponse)(nil),              // 538: stentor.v1.ExplainResponse
+	(*RelateResponse)(nil),               // 539: stentor.v1.RelateResponse
+	(*ScheduleResponse)(nil),             // 540: stentor.v1.ScheduleResponse
+	(*UnscheduleResponse)(nil),           // 541: stentor.v1.UnscheduleResponse
+	(*ListScheduledResponse)(nil),        // 542: stentor.v1.ListScheduledResponse
+	(*HistoryResponse)(nil),              // 543: stentor.v1.HistoryResponse
+	(*ReadThreadResponse)(nil),           // 544: stentor.v1.ReadThreadResponse
+	(*CountReceiptsResponse)(nil),        // 545: stentor.v1.CountReceiptsResponse
+	(*SendStateResponse)(nil),            // 546: stentor.v1.SendStateResponse
+	(*CursorsMoved)(nil),                 // 547: stentor.v1.CursorsMoved
+	(*UpdateProfileResponse)(nil),        // 548: stentor.v1.UpdateProfileResponse
+	(*GetProfilesResponse)(nil),          // 549: stentor.v1.GetProfilesResponse
+	(*SetViewResponse)(nil),              // 550: stentor.v1.SetViewResponse
+	(*BlockResponse)(nil),                // 551: stentor.v1.BlockResponse
+	(*ListBlockedResponse)(nil),          // 552: stentor.v1.ListBlockedResponse
+	(*GetPresenceResponse)(nil),          // 553: stentor.v1.GetPresenceResponse
+	(*SetPresenceResponse)(nil),          // 554: stentor.v1.SetPresenceResponse
 }
 var file_stentor_v1_api_proto_depIdxs = []int32{
-	457, // 0: stentor.v1.SendAnswer.sent:type_name -> stentor.v1.Sent
-	458, // 1: stentor.v1.SendAnswer.refused:type_name -> stentor.v1.SendRefused
+	464, // 0: stentor.v1.SendAnswer.sent:type_name -> stentor.v1.Sent
+	465, // 1: stentor.v1.SendAnswer.refused:type_name -> stentor.v1.SendRefused
 	27,  // 2: stentor.v1.ListReactionsResponse.reactions:type_name -> stentor.v1.UserReaction
-	459, // 3: stentor.v1.SubscribeRequest.cursors:type_name -> stentor.v1.Cursor
-	460, // 4: stentor.v1.SubscribeResponse.events:type_name -> stentor.v1.Event
-	461, // 5: stentor.v1.SubscribeResponse.refusal:type_name -> stentor.v1.Refusal
-	462, // 6: stentor.v1.SubscribeResponse.contacts:type_name -> stentor.v1.ContactsChanged
-	463, // 7: stentor.v1.SubscribeResponse.view:type_name -> stentor.v1.ConversationView
-	464, // 8: stentor.v1.SubscribeResponse.receipts:type_name -> stentor.v1.ReceivedPosition
-	465, // 9: stentor.v1.SubscribeResponse.signal:type_name -> stentor.v1.Signaled
-	466, // 10: stentor.v1.SubscribeResponse.delayed:type_name -> stentor.v1.StreamsDelayed
+	466, // 3: stentor.v1.SubscribeRequest.cursors:type_name -> stentor.v1.Cursor
+	467, // 4: stentor.v1.SubscribeResponse.events:type_name -> stentor.v1.Event
+	468, // 5: stentor.v1.SubscribeResponse.refusal:type_name -> stentor.v1.Refusal
+	469, // 6: stentor.v1.SubscribeResponse.contacts:type_name -> stentor.v1.ContactsChanged
+	470, // 7: stentor.v1.SubscribeResponse.view:type_name -> stentor.v1.ConversationView
+	471, // 8: stentor.v1.SubscribeResponse.receipts:type_name -> stentor.v1.ReceivedPosition
+	472, // 9: stentor.v1.SubscribeResponse.signal:type_name -> stentor.v1.Signaled
+	473, // 10: stentor.v1.SubscribeResponse.delayed:type_name -> stentor.v1.StreamsDelayed
 	32,  // 11: stentor.v1.ListDevicesResponse.devices:type_name -> stentor.v1.Device
 	39,  // 12: stentor.v1.LocateResponse.gateways:type_name -> stentor.v1.Gateway
 	90,  // 13: stentor.v1.PreviewRequest.change_broker:type_name -> stentor.v1.ChangeBrokerRequest
 	82,  // 14: stentor.v1.PreviewRequest.move_replica:type_name -> stentor.v1.MoveReplicaRequest
 	81,  // 15: stentor.v1.PreviewResponse.moves:type_name -> stentor.v1.Move
 	81,  // 16: stentor.v1.PreviewResponse.leaders:type_name -> stentor.v1.Move
-	467, // 17: stentor.v1.FindConversationsResponse.conversations:type_name -> stentor.v1.Conversation
-	46,  // 18: stentor.v1.InspectConversationResponse.replicas:type_name -> stentor.v1.ReplicaHead
-	49,  // 19: stentor.v1.InspectUserResponse.devices:type_name -> stentor.v1.DeviceSession
-	32,  // 20: stentor.v1.DeviceSession.device:type_name -> stentor.v1.Device
-	60,  // 21: stentor.v1.ReadShardResponse.changed:type_name -> stentor.v1.KeyRange
-	62,  // 22: stentor.v1.RestoreRequest.parts:type_name -> stentor.v1.RestorePart
-	63,  // 23: stentor.v1.RestorePart.rows:type_name -> stentor.v1.BackupRow
-	69,  // 24: stentor.v1.NoteBackupRequest.lineage:type_name -> stentor.v1.BackupLineage
-	1,   // 25: stentor.v1.GetBackupStateRequest.part:type_name -> stentor.v1.BackupStatePart
-	73,  // 26: stentor.v1.GetBackupStateResponse.apps:type_name -> stentor.v1.AppSettings
-	69,  // 27: stentor.v1.GetBackupStateResponse.lineage:type_name -> stentor.v1.BackupLineage
-	144, // 28: stentor.v1.GetBackupStateResponse.safeguards:type_name -> stentor.v1.Safeguards
-	72,  // 29: stentor.v1.GetBackupStateResponse.restoring_apps:type_name -> stentor.v1.RestoringApp
-	115, // 30: stentor.v1.AppSettings.keys:type_name -> stentor.v1.SigningKey
-	74,  // 31: stentor.v1.AppSettings.revocations:type_name -> stentor.v1.Revocation
-	139, // 32: stentor.v1.AppSettings.config:type_name -> stentor.v1.AppConfig
-	149, // 33: stentor.v1.AppSettings.suspensions:type_name -> stentor.v1.Suspension
-	69,  // 34: stentor.v1.SetRestoreStateRequest.lineage:type_name -> stentor.v1.BackupLineage
-	73,  // 35: stentor.v1.RestoreSettingsRequest.settings:type_name -> stentor.v1.AppSettings
-	81,  // 36: stentor.v1.RebalanceResponse.moves:type_name -> stentor.v1.Move
-	86,  // 37: stentor.v1.SplitShardResponse.parent:type_name -> stentor.v1.ShardHalf
-	86,  // 38: stentor.v1.SplitShardResponse.child:type_name -> stentor.v1.ShardHalf
-	2,   // 39: stentor.v1.ChangeBrokerRequest.action:type_name -> stentor.v1.BrokerAction
-	94,  // 40: stentor.v1.SetRegionsRequest.leaders:type_name -> stentor.v1.RegionList
-	98,  // 41: stentor.v1.RescueResponse.shards:type_name -> stentor.v1.RescuedShard
-	3,   // 42: stentor.v1.UpgradeRequest.action:type_name -> stentor.v1.UpgradeAction
-	103, // 43: stentor.v1.UpgradeResponse.nodes:type_name -> stentor.v1.UpgradeNode
-	114, // 44: stentor.v1.ListAppsResponse.apps:type_name -> stentor.v1.App
-	114, // 45: stentor.v1.PutAppRequest.app:type_name -> stentor.v1.App
-	115, // 46: stentor.v1.App.keys:type_name -> stentor.v1.SigningKey
-	118, // 47: stentor.v1.NodeStatus.disk:type_name -> stentor.v1.DiskStatus
-	122, // 48: stentor.v1.NodeStatus.faults:type_name -> stentor.v1.NodeFault
-	120, // 49: stentor.v1.ShardStatus.replicas:type_name -> stentor.v1.ReplicaStatus
-	117, // 50: stentor.v1.StatusResponse.nodes:type_name -> stentor.v1.NodeStatus
-	119, // 51: stentor.v1.StatusResponse.shards:type_name -> stentor.v1.ShardStatus
-	92,  // 52: stentor.v1.StatusResponse.regions:type_name -> stentor.v1.Regions
-	119, // 53: stentor.v1.ShardsResponse.shards:type_name -> stentor.v1.ShardStatus
-	118, // 54: stentor.v1.ShardsResponse.disk:type_name -> stentor.v1.DiskStatus
-	133, // 55: stentor.v1.VerifyLocalRequest.at:type_name -> stentor.v1.ShardPosition
-	133, // 56: stentor.v1.ScrubRequest.at:type_name -> stentor.v1.ShardPosition
-	132, // 57: stentor.v1.ScrubResponse.brokers:type_name -> stentor.v1.ScrubBacklog
-	134, // 58: stentor.v1.VerifyLocalResponse.replicas:type_name -> stentor.v1.ReplicaReport
-	135, // 59: stentor.v1.VerifyLocalResponse.problems:type_name -> stentor.v1.Problem
-	139, // 60: stentor.v1.SetAppConfigRequest.config:type_name -> stentor.v1.AppConfig
-	141, // 61: stentor.v1.AppConfig.policy:type_name -> stentor.v1.Policy
-	142, // 62: stentor.v1.AppConfig.tokens:type_name -> stentor.v1.TokenRules
-	143, // 63: stentor.v1.AppConfig.limits:type_name -> stentor.v1.AppLimits
-	140, // 64: stentor.v1.AppConfig.encryption:type_name -> stentor.v1.EncryptionPolicy
-	468, // 65: stentor.v1.EncryptionPolicy.mode:type_name -> stentor.v1.EncryptionMode
-	4,   // 66: stentor.v1.Policy.add_users:type_name -> stentor.v1.Reach
-	4,   // 67: stentor.v1.Policy.direct_messages:type_name -> stentor.v1.Reach
-	469, // 68: stentor.v1.Policy.list_subscribers:type_name -> stentor.v1.Role
-	469, // 69: stentor.v1.Policy.mention_everybody:type_name -> stentor.v1.Role
-	451, // 70: stentor.v1.Policy.devices_per_kind:type_name -> stentor.v1.Policy.DevicesPerKindEntry
-	8,   // 71: stentor.v1.Policy.directory:type_name -> stentor.v1.Directory
-	157, // 72: stentor.v1.Policy.user_rates:type_name -> stentor.v1.Rates
-	5,   // 73: stentor.v1.AppLimits.preset:type_name -> stentor.v1.RatePreset
-	157, // 74: stentor.v1.AppLimits.user_rates:type_name -> stentor.v1.Rates
-	157, // 75: stentor.v1.AppLimits.app_rates:type_name -> stentor.v1.Rates
-	157, // 76: stentor.v1.AppLimits.bot_rates:type_name -> stentor.v1.Rates
-	149, // 77: stentor.v1.SuspendUserResponse.suspension:type_name -> stentor.v1.Suspension
-	149, // 78: stentor.v1.ListSuspensionsResponse.suspensions:type_name -> stentor.v1.Suspension
-	154, // 79: stentor.v1.ListUsersResponse.users:type_name -> stentor.v1.ListedUser
-	470, // 80: stentor.v1.ListedUser.profile:type_name -> stentor.v1.Profile
-	149, // 81: stentor.v1.ListedUser.suspension:type_name -> stentor.v1.Suspension
-	158, // 82: stentor.v1.Rates.sends:type_name -> stentor.v1.RateLimit
-	158, // 83: stentor.v1.Rates.send_bytes:type_name -> stentor.v1.RateLimit
-	158, // 84: stentor.v1.Rates.signals:type_name -> stentor.v1.RateLimit
-	158, // 85: stentor.v1.Rates.calls:type_name -> stentor.v1.RateLimit
-	158, // 86: stentor.v1.Rates.creations:type_name -> stentor.v1.RateLimit
-	158, // 87: stentor.v1.Rates.additions:type_name -> stentor.v1.RateLimit
-	158, // 88: stentor.v1.Rates.sessions:type_name -> stentor.v1.RateLimit
-	6,   // 89: stentor.v1.ListContactsRequest.state:type_name -> stentor.v1.ContactState
-	167, // 90: stentor.v1.ListContactsResponse.contacts:type_name -> stentor.v1.Contact
-	6,   // 91: stentor.v1.Contact.state:type_name -> stentor.v1.ContactState
-	170, // 92: stentor.v1.ListInvitationsResponse.invitations:type_name -> stentor.v1.ReceivedInvitation
-	177, // 93: stentor.v1.ListInvitedResponse.users:type_name -> stentor.v1.InvitedUser
-	469, // 94: stentor.v1.InvitedUser.role:type_name -> stentor.v1.Role
-	182, // 95: stentor.v1.ListPinsResponse.pins:type_name -> stentor.v1.PinnedMessage
-	185, // 96: stentor.v1.InboxResponse.entries:type_name -> stentor.v1.InboxEntry
-	187, // 97: stentor.v1.InboxResponse.unread:type_name -> stentor.v1.UnreadTotal
-	467, // 98: stentor.v1.InboxEntry.conversation:type_name -> stentor.v1.Conversation
-	460, // 99: stentor.v1.InboxEntry.last_message:type_name -> stentor.v1.Event
-	460, // 100: stentor.v1.InboxEntry.last_call:type_name -> stentor.v1.Event
-	196, // 101: stentor.v1.SendBatchRequest.sends:type_name -> stentor.v1.BatchSend
-	471, // 102: stentor.v1.BatchSend.message:type_name -> stentor.v1.Send
-	198, // 103: stentor.v1.DeleteBatchRequest.messages:type_name -> stentor.v1.BatchDelete
-	200, // 104: stentor.v1.ChangeParticipantsRequest.changes:type_name -> stentor.v1.ParticipantChange
-	7,   // 105: stentor.v1.ParticipantChange.action:type_name -> stentor.v1.ParticipantAction
-	469, // 106: stentor.v1.ParticipantChange.role:type_name -> stentor.v1.Role
-	202, // 107: stentor.v1.BatchResponse.results:type_name -> stentor.v1.BatchResult
-	461, // 108: stentor.v1.BatchResult.refusal:type_name -> stentor.v1.Refusal
-	205, // 109: stentor.v1.ListPublicResponse.conversations:type_name -> stentor.v1.PublicConversation
-	472, // 110: stentor.v1.PublicConversation.kind:type_name -> stentor.v1.ConversationKind
-	208, // 111: stentor.v1.SearchUsersResponse.users:type_name -> stentor.v1.FoundUser
-	473, // 112: stentor.v1.WatchProfilesResponse.profiles:type_name -> stentor.v1.UserProfile
-	474, // 113: stentor.v1.File.kind:type_name -> stentor.v1.FileKind
-	224, // 114: stentor.v1.File.key:type_name -> stentor.v1.FileKey
-	223, // 115: stentor.v1.GetFilesResponse.files:type_name -> stentor.v1.File
-	474, // 116: stentor.v1.ListFilesRequest.kinds:type_name -> stentor.v1.FileKind
-	223, // 117: stentor.v1.ListFilesResponse.files:type_name -> stentor.v1.File
-	9,   // 118: stentor.v1.FeedEntry.kind:type_name -> stentor.v1.FeedEntryKind
-	472, // 119: stentor.v1.FeedEntry.conversation_kind:type_name -> stentor.v1.ConversationKind
-	460, // 120: stentor.v1.FeedEntry.event:type_name -> stentor.v1.Event
-	235, // 121: stentor.v1.ListGroupsResponse.groups:type_name -> stentor.v1.ConsumerStatus
-	235, // 122: stentor.v1.ListGroupsResponse.built_in:type_name -> stentor.v1.ConsumerStatus
-	10,  // 123: stentor.v1.ResetGroupRequest.to:type_name -> stentor.v1.FeedStart
-	230, // 124: stentor.v1.PullResponse.entries:type_name -> stentor.v1.FeedEntry
-	472, // 125: stentor.v1.DeliveryFilter.conversation_kinds:type_name -> stentor.v1.ConversationKind
-	244, // 126: stentor.v1.WebhookSettings.filter:type_name -> stentor.v1.DeliveryFilter
-	245, // 127: stentor.v1.Webhook.settings:type_name -> stentor.v1.WebhookSettings
-	11,  // 128: stentor.v1.Webhook.state:type_name -> stentor.v1.WebhookState
-	247, // 129: stentor.v1.Webhook.status:type_name -> stentor.v1.DeliveryStatus
-	245, // 130: stentor.v1.CreateWebhookRequest.settings:type_name -> stentor.v1.WebhookSettings
-	246, // 131: stentor.v1.WebhookWithSecret.webhook:type_name -> stentor.v1.Webhook
-	246, // 132: stentor.v1.ListWebhooksResponse.webhooks:type_name -> stentor.v1.Webhook
-	245, // 133: stentor.v1.UpdateWebhookRequest.settings:type_name -> stentor.v1.WebhookSettings
-	9,   // 134: stentor.v1.DeadLetter.kind:type_name -> stentor.v1.FeedEntryKind
-	258, // 135: stentor.v1.ListDeadLettersResponse.dead_letters:type_name -> stentor.v1.DeadLetter
-	12,  // 136: stentor.v1.ResolveDeadLettersRequest.action:type_name -> stentor.v1.DeadLetterAction
-	244, // 137: stentor.v1.KafkaSink.filter:type_name -> stentor.v1.DeliveryFilter
-	13,  // 138: stentor.v1.KafkaSink.sasl:type_name -> stentor.v1.SaslMechanism
-	14,  // 139: stentor.v1.KafkaSink.compression:type_name -> stentor.v1.KafkaCompression
-	263, // 140: stentor.v1.GetKafkaSinkResponse.sink:type_name -> stentor.v1.KafkaSink
-	247, // 141: stentor.v1.GetKafkaSinkResponse.status:type_name -> stentor.v1.DeliveryStatus
-	263, // 142: stentor.v1.SetKafkaSinkRequest.sink:type_name -> stentor.v1.KafkaSink
-	15,  // 143: stentor.v1.PushToken.provider:type_name -> stentor.v1.PushProvider
-	475, // 144: stentor.v1.PushPreferences.level:type_name -> stentor.v1.PushLevel
-	270, // 145: stentor.v1.PushPreferences.quiet_hours:type_name -> stentor.v1.QuietHours
-	269, // 146: stentor.v1.PushSettings.preferences:type_name -> stentor.v1.PushPreferences
-	272, // 147: stentor.v1.PushSettings.devices:type_name -> stentor.v1.PushDevice
-	269, // 148: stentor.v1.PushSettings.conversation:type_name -> stentor.v1.PushPreferences
-	15,  // 149: stentor.v1.PushDevice.provider:type_name -> stentor.v1.PushProvider
-	269, // 150: stentor.v1.PushDevice.preferences:type_name -> stentor.v1.PushPreferences
-	268, // 151: stentor.v1.RegisterPushRequest.token:type_name -> stentor.v1.PushToken
-	269, // 152: stentor.v1.SetPushPreferencesRequest.preferences:type_name -> stentor.v1.PushPreferences
-	281, // 153: stentor.v1.ExplainPushResponse.devices:type_name -> stentor.v1.PushDecision
-	15,  // 154: stentor.v1.PushDecision.provider:type_name -> stentor.v1.PushProvider
-	282, // 155: stentor.v1.PushDecision.attempts:type_name -> stentor.v1.PushAttempt
-	282, // 156: stentor.v1.TestPushResponse.attempts:type_name -> stentor.v1.PushAttempt
-	292, // 157: stentor.v1.SetPushProvidersRequest.vapid:type_name -> stentor.v1.SetVapid
-	293, // 158: stentor.v1.SetPushProvidersRequest.apns:type_name -> stentor.v1.SetApns
-	294, // 159: stentor.v1.SetPushProvidersRequest.fcm:type_name -> stentor.v1.SetFcm
-	452, // 160: stentor.v1.SetPushProvidersRequest.translations:type_name -> stentor.v1.SetPushProvidersRequest.TranslationsEntry
-	453, // 161: stentor.v1.PushTexts.texts:type_name -> stentor.v1.PushTexts.TextsEntry
-	296, // 162: stentor.v1.PushProviders.web_push:type_name -> stentor.v1.WebPushProvider
-	297, // 163: stentor.v1.PushProviders.apns:type_name -> stentor.v1.ApnsProvider
-	298, // 164: stentor.v1.PushProviders.fcm:type_name -> stentor.v1.FcmProvider
-	297, // 165: stentor.v1.PushProviders.additional_apns:type_name -> stentor.v1.ApnsProvider
-	298, // 166: stentor.v1.PushProviders.additional_fcm:type_name -> stentor.v1.FcmProvider
-	454, // 167: stentor.v1.PushProviders.translations:type_name -> stentor.v1.PushProviders.TranslationsEntry
-	301, // 168: stentor.v1.SearchResponse.hits:type_name -> stentor.v1.SearchHit
-	460, // 169: stentor.v1.SearchHit.event:type_name -> stentor.v1.Event
-	302, // 170: stentor.v1.SearchHit.highlights:type_name -> stentor.v1.Highlight
-	302, // 171: stentor.v1.SearchHit.label_highlights:type_name -> stentor.v1.Highlight
-	306, // 172: stentor.v1.ChangeSearchRequest.languages:type_name -> stentor.v1.SearchLanguages
-	310, // 173: stentor.v1.ContentChecks.filters:type_name -> stentor.v1.WordFilter
-	312, // 174: stentor.v1.ContentChecks.hook:type_name -> stentor.v1.SendHook
-	16,  // 175: stentor.v1.WordFilter.action:type_name -> stentor.v1.FilterAction
-	310, // 176: stentor.v1.PutWordFilterRequest.filter:type_name -> stentor.v1.WordFilter
-	17,  // 177: stentor.v1.SendHook.on_failure:type_name -> stentor.v1.HookFailure
-	312, // 178: stentor.v1.SetSendHookRequest.hook:type_name -> stentor.v1.SendHook
-	18,  // 179: stentor.v1.ReportRequest.category:type_name -> stentor.v1.ReportCategory
-	18,  // 180: stentor.v1.Complaint.category:type_name -> stentor.v1.ReportCategory
-	19,  // 181: stentor.v1.Report.target:type_name -> stentor.v1.ReportTarget
-	317, // 182: stentor.v1.Report.complaints:type_name -> stentor.v1.Complaint
-	318, // 183: stentor.v1.Report.resolution:type_name -> stentor.v1.Resolution
-	20,  // 184: stentor.v1.Report.state:type_name -> stentor.v1.ReportedState
-	460, // 185: stentor.v1.Report.message:type_name -> stentor.v1.Event
-	19,  // 186: stentor.v1.ListReportsRequest.target:type_name -> stentor.v1.ReportTarget
-	18,  // 187: stentor.v1.ListReportsRequest.category:type_name -> stentor.v1.ReportCategory
-	319, // 188: stentor.v1.ListReportsResponse.reports:type_name -> stentor.v1.Report
-	319, // 189: stentor.v1.GetReportResponse.report:type_name -> stentor.v1.Report
-	460, // 190: stentor.v1.GetReportResponse.versions:type_name -> stentor.v1.Event
-	460, // 191: stentor.v1.GetReportResponse.context:type_name -> stentor.v1.Event
-	327, // 192: stentor.v1.ListAuditRecordsResponse.records:type_name -> stentor.v1.AuditRecord
-	21,  // 193: stentor.v1.CallState.mode:type_name -> stentor.v1.CallMode
-	333, // 194: stentor.v1.CallState.devices:type_name -> stentor.v1.CallDevice
-	332, // 195: stentor.v1.JoinCallResponse.call:type_name -> stentor.v1.CallState
-	337, // 196: stentor.v1.JoinCallResponse.ice_servers:type_name -> stentor.v1.IceServer
-	338, // 197: stentor.v1.JoinCallResponse.livekit:type_name -> stentor.v1.LiveKitAccess
-	332, // 198: stentor.v1.CallResponse.call:type_name -> stentor.v1.CallState
-	476, // 199: stentor.v1.CommitRequest.commit:type_name -> stentor.v1.CommitEvent
-	356, // 200: stentor.v1.ListGroupKeysResponse.users:type_name -> stentor.v1.UserKeys
-	357, // 201: stentor.v1.UserKeys.devices:type_name -> stentor.v1.DeviceKey
-	360, // 202: stentor.v1.ClaimKeyPackagesRequest.devices:type_name -> stentor.v1.DeviceKeyPackage
-	360, // 203: stentor.v1.ClaimKeyPackagesResponse.devices:type_name -> stentor.v1.DeviceKeyPackage
-	356, // 204: stentor.v1.GetKeysResponse.keys:type_name -> stentor.v1.UserKeys
-	357, // 205: stentor.v1.PublishKeysRequest.device:type_name -> stentor.v1.DeviceKey
-	371, // 206: stentor.v1.ListArchivePartsResponse.parts:type_name -> stentor.v1.ArchivePart
-	376, // 207: stentor.v1.ListExpiredCommitsResponse.commits:type_name -> stentor.v1.ExpiredCommit
-	477, // 208: stentor.v1.ReportMissingRequest.missing:type_name -> stentor.v1.SeqRange
-	382, // 209: stentor.v1.AskResendRequest.wanted:type_name -> stentor.v1.WantedEvents
-	477, // 210: stentor.v1.WantedEvents.seqs:type_name -> stentor.v1.SeqRange
-	388, // 211: stentor.v1.ListResendRequestsResponse.requests:type_name -> stentor.v1.ResendRequest
-	477, // 212: stentor.v1.ResendRequest.seqs:type_name -> stentor.v1.SeqRange
-	390, // 213: stentor.v1.PutCopiesRequest.copies:type_name -> stentor.v1.EventCopy
-	394, // 214: stentor.v1.GetCopiesResponse.batches:type_name -> stentor.v1.CopyBatch
-	382, // 215: stentor.v1.GetCopiesResponse.wanted:type_name -> stentor.v1.WantedEvents
-	477, // 216: stentor.v1.GetCopiesResponse.waiting:type_name -> stentor.v1.SeqRange
-	390, // 217: stentor.v1.CopyBatch.copies:type_name -> stentor.v1.EventCopy
-	22,  // 218: stentor.v1.Bot.scopes:type_name -> stentor.v1.BotScope
-	22,  // 219: stentor.v1.CreateBotRequest.scopes:type_name -> stentor.v1.BotScope
-	395, // 220: stentor.v1.BotWithToken.bot:type_name -> stentor.v1.Bot
-	395, // 221: stentor.v1.ListBotsResponse.bots:type_name -> stentor.v1.Bot
-	455, // 222: stentor.v1.ListBotsResponse.inboxes:type_name -> stentor.v1.ListBotsResponse.InboxesEntry
-	22,  // 223: stentor.v1.UpdateBotRequest.scopes:type_name -> stentor.v1.BotScope
-	410, // 224: stentor.v1.ListConversationBotsResponse.bots:type_name -> stentor.v1.ConversationBot
-	407, // 225: stentor.v1.ConversationBot.commands:type_name -> stentor.v1.BotCommand
-	395, // 226: stentor.v1.GetMeResponse.bot:type_name -> stentor.v1.Bot
-	407, // 227: stentor.v1.GetMeResponse.commands:type_name -> stentor.v1.BotCommand
-	406, // 228: stentor.v1.GetMeResponse.inbox:type_name -> stentor.v1.BotInbox
-	421, // 229: stentor.v1.GetUpdatesResponse.updates:type_name -> stentor.v1.BotUpdate
-	23,  // 230: stentor.v1.BotUpdate.kind:type_name -> stentor.v1.BotUpdateKind
-	472, // 231: stentor.v1.BotUpdate.conversation_kind:type_name -> stentor.v1.ConversationKind
-	460, // 232: stentor.v1.BotUpdate.event:type_name -> stentor.v1.Event
-	460, // 233: stentor.v1.BotUpdate.about:type_name -> stentor.v1.Event
-	442, // 234: stentor.v1.BotUpdate.payment:type_name -> stentor.v1.Payment
-	223, // 235: stentor.v1.BotUpdate.files:type_name -> stentor.v1.File
-	456, // 236: stentor.v1.BotUpdate.names:type_name -> stentor.v1.BotUpdate.NamesEntry
-	407, // 237: stentor.v1.SetCommandsRequest.commands:type_name -> stentor.v1.BotCommand
-	425, // 238: stentor.v1.SetBotWebhookRequest.allowed_updates:type_name -> stentor.v1.AllowedUpdates
-	435, // 239: stentor.v1.GetCardsResponse.cards:type_name -> stentor.v1.CardState
-	436, // 240: stentor.v1.CardState.tasks:type_name -> stentor.v1.TaskState
-	437, // 241: stentor.v1.CardState.attendees:type_name -> stentor.v1.Attendee
-	478, // 242: stentor.v1.CardState.own:type_name -> stentor.v1.Attendance
-	478, // 243: stentor.v1.Attendee.attendance:type_name -> stentor.v1.Attendance
-	478, // 244: stentor.v1.RespondRequest.attendance:type_name -> stentor.v1.Attendance
-	479, // 245: stentor.v1.Payment.status:type_name -> stentor.v1.PaymentStatus
-	442, // 246: stentor.v1.CheckoutResponse.payment:type_name -> stentor.v1.Payment
-	442, // 247: stentor.v1.ListPaymentsResponse.payments:type_name -> stentor.v1.Payment
-	291, // 248: stentor.v1.SetPushProvidersRequest.TranslationsEntry.value:type_name -> stentor.v1.PushTexts
-	291, // 249: stentor.v1.PushProviders.TranslationsEntry.value:type_name -> stentor.v1.PushTexts
-	406, // 250: stentor.v1.ListBotsResponse.InboxesEntry.value:type_name -> stentor.v1.BotInbox
-	480, // 251: stentor.v1.retry:extendee -> google.protobuf.MethodOptions
-	480, // 252: stentor.v1.frame:extendee -> google.protobuf.MethodOptions
-	0,   // 253: stentor.v1.retry:type_name -> stentor.v1.Retry
-	481, // 254: stentor.v1.Conversations.Create:input_type -> stentor.v1.CreateRequest
-	482, // 255: stentor.v1.Conversations.AddParticipant:input_type -> stentor.v1.ParticipantRequest
-	482, // 256: stentor.v1.Conversations.RemoveParticipant:input_type -> stentor.v1.ParticipantRequest
-	482, // 257: stentor.v1.Conversations.ChangeRole:input_type -> stentor.v1.ParticipantRequest
-	199, // 258: stentor.v1.Conversations.ChangeParticipants:input_type -> stentor.v1.ChangeParticipantsRequest
-	203, // 259: stentor.v1.Conversations.ListPublic:input_type -> stentor.v1.ListPublicRequest
-	483, // 260: stentor.v1.Conversations.Show:input_type -> stentor.v1.ShowRequest
-	484, // 261: stentor.v1.Conversations.List:input_type -> stentor.v1.ListRequest
-	183, // 262: stentor.v1.Conversations.Inbox:input_type -> stentor.v1.InboxRequest
-	188, // 263: stentor.v1.Conversations.Delete:input_type -> stentor.v1.DeleteConversationRequest
-	190, // 264: stentor.v1.Conversations.Clear:input_type -> stentor.v1.ClearRequest
-	485, // 265: stentor.v1.Conversations.ListParticipants:input_type -> stentor.v1.ListParticipantsRequest
-	486, // 266: stentor.v1.Conversations.Update:input_type -> stentor.v1.UpdateRequest
-	212, // 267: stentor.v1.Conversations.SetAvatar:input_type -> stentor.v1.SetConversationAvatarRequest
-	215, // 268: stentor.v1.Conversations.GetAvatar:input_type -> stentor.v1.GetConversationAvatarRequest
-	487, // 269: stentor.v1.Conversations.SetPermissions:input_type -> stentor.v1.SetPermissionsRequest
-	488, // 270: stentor.v1.Conversations.Restrict:input_type -> stentor.v1.RestrictRequest
-	489, // 271: stentor.v1.Conversations.ListBans:input_type -> stentor.v1.ListBansRequest
-	490, // 272: stentor.v1.Conversations.CreateLink:input_type -> stentor.v1.CreateLinkRequest
-	491, // 273: stentor.v1.Conversations.ListLinks:input_type -> stentor.v1.ListLinksRequest
-	492, // 274: stentor.v1.Conversations.RevokeLink:input_type -> stentor.v1.RevokeLinkRequest
-	493, // 275: stentor.v1.Conversations.Join:input_type -> stentor.v1.JoinRequest
-	494, // 276: stentor.v1.Conversations.ListApplicants:input_type -> stentor.v1.ListApplicantsRequest
-	495, // 277: stentor.v1.Conversations.AnswerApplicant:input_type -> stentor.v1.AnswerApplicantRequest
-	171, // 278: stentor.v1.Conversations.AnswerInvitation:input_type -> stentor.v1.AnswerInvitationRequest
-	173, // 279: stentor.v1.Conversations.WithdrawInvitation:input_type -> stentor.v1.WithdrawInvitationRequest
-	175, // 280: stentor.v1.Conversations.ListInvited:input_type -> stentor.v1.ListInvitedRequest
-	178, // 281: stentor.v1.Conversations.AnswerMessageRequest:input_type -> stentor.v1.AnswerMessageRequestRequest
-	496, // 282: stentor.v1.Conversations.Explain:input_type -> stentor.v1.ExplainRequest
-	471, // 283: stentor.v1.Messages.Send:input_type -> stentor.v1.Send
-	471, // 284: stentor.v1.Messages.SendStream:input_type -> stentor.v1.Send
-	195, // 285: stentor.v1.Messages.SendBatch:input_type -> stentor.v1.SendBatchRequest
-	197, // 286: stentor.v1.Messages.DeleteBatch:input_type -> stentor.v1.DeleteBatchRequest
-	497, // 287: stentor.v1.Messages.React:input_type -> stentor.v1.ReactRequest
-	498, // 288: stentor.v1.Messages.Edit:input_type -> stentor.v1.EditRequest
-	499, // 289: stentor.v1.Messages.Delete:input_type -> stentor.v1.DeleteRequest
-	192, // 290: stentor.v1.Messages.DeleteForMe:input_type -> stentor.v1.DeleteForMeRequest
-	500, // 291: stentor.v1.Messages.Signal:input_type -> stentor.v1.Signal
-	501, // 292: stentor.v1.Messages.Pin:input_type -> stentor.v1.PinRequest
-	180, // 293: stentor.v1.Messages.ListPins:input_type -> stentor.v1.ListPinsRequest
-	502, // 294: stentor.v1.Messages.Vote:input_type -> stentor.v1.VoteRequest
-	503, // 295: stentor.v1.Messages.EndPoll:input_type -> stentor.v1.EndPollRequest
-	25,  // 296: stentor.v1.Messages.ListReactions:input_type -> stentor.v1.ListReactionsRequest
-	504, // 297: stentor.v1.Messages.Schedule:input_type -> stentor.v1.ScheduleRequest
-	505, // 298: stentor.v1.Messages.Unschedule:input_type -> stentor.v1.UnscheduleRequest
-	506, // 299: stentor.v1.Messages.ListScheduled:input_type -> stentor.v1.ListScheduledRequest
-	507, // 300: stentor.v1.Messages.History:input_type -> stentor.v1.HistoryRequest
-	508, // 301: stentor.v1.Messages.ReadThread:input_type -> stentor.v1.ReadThreadRequest
-	509, // 302: stentor.v1.Messages.CountReceipts:input_type -> stentor.v1.CountReceiptsRequest
-	510, // 303: stentor.v1.Messages.GetSendState:input_type -> stentor.v1.SendStateRequest
-	28,  // 304: stentor.v1.Messages.Subscribe:input_type -> stentor.v1.SubscribeRequest
-	511, // 305: stentor.v1.Users.MoveCursors:input_type -> stentor.v1.MoveCursors
-	186, // 306: stentor.v1.Users.CountUnread:input_type -> stentor.v1.CountUnreadRequest
-	30,  // 307: stentor.v1.Users.ListDevices:input_type -> stentor.v1.ListDevicesRequest
-	35,  // 308: stentor.v1.Users.RemoveDevice:input_type -> stentor.v1.RemoveDeviceRequest
-	217, // 309: stentor.v1.Users.SignOut:input_type -> stentor.v1.SignOutRequest
-	219, // 310: stentor.v1.Users.CreateSignInCode:input_type -> stentor.v1.CreateSignInCodeRequest
-	33,  // 311: stentor.v1.Users.CreateDevicePassword:input_type -> stentor.v1.CreateDevicePasswordRequest
-	512, // 312: stentor.v1.Users.UpdateProfile:input_type -> stentor.v1.UpdateProfileRequest
-	513, // 313: stentor.v1.Users.GetProfiles:input_type -> stentor.v1.GetProfilesRequest
-	209, // 314: stentor.v1.Users.WatchProfiles:input_type -> stentor.v1.WatchProfilesRequest
-	206, // 315: stentor.v1.Users.Search:input_type -> stentor.v1.SearchUsersRequest
-	211, // 316: stentor.v1.Users.SetAvatar:input_type -> stentor.v1.SetUserAvatarRequest
-	214, // 317: stentor.v1.Users.GetAvatar:input_type -> stentor.v1.GetUserAvatarRequest
-	514, // 318: stentor.v1.Users.SetView:input_type -> stentor.v1.SetViewRequest
-	161, // 319: stentor.v1.Users.RequestContact:input_type -> stentor.v1.RequestContactRequest
-	162, // 320: stentor.v1.Users.AnswerContact:input_type -> stentor.v1.AnswerContactRequest
-	163, // 321: stentor.v1.Users.RemoveContact:input_type -> stentor.v1.RemoveContactRequest
-	165, // 322: stentor.v1.Users.ListContacts:input_type -> stentor.v1.ListContactsRequest
-	168, // 323: stentor.v1.Users.ListInvitations:input_type -> stentor.v1.ListInvitationsRequest
-	515, // 324: stentor.v1.Users.Block:input_type -> stentor.v1.BlockRequest
-	516, // 325: stentor.v1.Users.ListBlocked:input_type -> stentor.v1.ListBlockedRequest
-	517, // 326: stentor.v1.Presence.Get:input_type -> stentor.v1.GetPresenceRequest
-	518, // 327: stentor.v1.Presence.Set:input_type -> stentor.v1.SetPresenceRequest
-	517, // 328: stentor.v1.Presence.Watch:input_type -> stentor.v1.GetPresenceRequest
-	37,  // 329: stentor.v1.Gateways.Locate:input_type -> stentor.v1.LocateRequest
-	221, // 330: stentor.v1.Gateways.RedeemSignInCode:input_type -> stentor.v1.RedeemSignInCodeRequest
-	116, // 331: stentor.v1.Admin.Status:input_type -> stentor.v1.StatusRequest
-	125, // 332: stentor.v1.Admin.Shards:input_type -> stentor.v1.ShardsRequest
-	123, // 333: stentor.v1.Admin.Cordon:input_type -> stentor.v1.CordonRequest
-	127, // 334: stentor.v1.Admin.TransferLeader:input_type -> stentor.v1.TransferLeaderRequest
-	129, // 335: stentor.v1.Admin.VerifyLocal:input_type -> stentor.v1.VerifyLocalRequest
-	130, // 336: stentor.v1.Admin.Scrub:input_type -> stentor.v1.ScrubRequest
-	101, // 337: stentor.v1.Admin.Upgrade:input_type -> stentor.v1.UpgradeRequest
-	104, // 338: stentor.v1.Admin.ListApps:input_type -> stentor.v1.ListAppsRequest
-	106, // 339: stentor.v1.Admin.PutApp:input_type -> stentor.v1.PutAppRequest
-	110, // 340: stentor.v1.Admin.RemoveApp:input_type -> stentor.v1.RemoveAppRequest
-	108, // 341: stentor.v1.Admin.FreezeApp:input_type -> stentor.v1.FreezeAppRequest
-	112, // 342: stentor.v1.Admin.Revoke:input_type -> stentor.v1.RevokeRequest
-	99,  // 343: stentor.v1.Admin.RotateGossipKey:input_type -> stentor.v1.RotateGossipKeyRequest
-	79,  // 344: stentor.v1.Admin.Rebalance:input_type -> stentor.v1.RebalanceRequest
-	82,  // 345: stentor.v1.Admin.MoveReplica:input_type -> stentor.v1.MoveReplicaRequest
-	84,  // 346: stentor.v1.Admin.SplitShard:input_type -> stentor.v1.SplitShardRequest
-	88,  // 347: stentor.v1.Admin.GetAutoSplit:input_type -> stentor.v1.GetAutoSplitRequest
-	89,  // 348: stentor.v1.Admin.SetAutoSplit:input_type -> stentor.v1.SetAutoSplitRequest
-	90,  // 349: stentor.v1.Admin.ChangeBroker:input_type -> stentor.v1.ChangeBrokerRequest
-	93,  // 350: stentor.v1.Admin.SetRegions:input_type -> stentor.v1.SetRegionsRequest
-	96,  // 351: stentor.v1.Admin.Rescue:input_type -> stentor.v1.RescueRequest
-	58,  // 352: stentor.v1.Admin.ReadShard:input_type -> stentor.v1.ReadShardRequest
-	65,  // 353: stentor.v1.Admin.AppendImported:input_type -> stentor.v1.AppendImportedRequest
-	61,  // 354: stentor.v1.Admin.Restore:input_type -> stentor.v1.RestoreRequest
-	67,  // 355: stentor.v1.Admin.NoteBackup:input_type -> stentor.v1.NoteBackupRequest
-	70,  // 356: stentor.v1.Admin.GetBackupState:input_type -> stentor.v1.GetBackupStateRequest
-	75,  // 357: stentor.v1.Admin.SetRestoreState:input_type -> stentor.v1.SetRestoreStateRequest
-	77,  // 358: stentor.v1.Admin.RestoreSettings:input_type -> stentor.v1.RestoreSettingsRequest
-	52,  // 359: stentor.v1.Admin.Hold:input_type -> stentor.v1.HoldRequest
-	54,  // 360: stentor.v1.Admin.Retention:input_type -> stentor.v1.RetentionRequest
-	56,  // 361: stentor.v1.Admin.EraseUser:input_type -> stentor.v1.EraseUserRequest
-	40,  // 362: stentor.v1.Admin.Preview:input_type -> stentor.v1.PreviewRequest
-	42,  // 363: stentor.v1.Admin.FindConversations:input_type -> stentor.v1.FindConversationsRequest
-	44,  // 364: stentor.v1.Admin.InspectConversation:input_type -> stentor.v1.InspectConversationRequest
-	47,  // 365: stentor.v1.Admin.InspectUser:input_type -> stentor.v1.InspectUserRequest
-	145, // 366: stentor.v1.Admin.GetSafeguards:input_type -> stentor.v1.GetSafeguardsRequest
-	146, // 367: stentor.v1.Admin.SetSafeguards:input_type -> stentor.v1.SetSafeguardsRequest
-	147, // 368: stentor.v1.Admin.SuspendUser:input_type -> stentor.v1.SuspendUserRequest
-	150, // 369: stentor.v1.Admin.ListSuspensions:input_type -> stentor.v1.ListSuspensionsRequest
-	152, // 370: stentor.v1.Admin.ListUsers:input_type -> stentor.v1.ListUsersRequest
-	320, // 371: stentor.v1.Admin.ListReports:input_type -> stentor.v1.ListReportsRequest
-	322, // 372: stentor.v1.Admin.CountReports:input_type -> stentor.v1.CountReportsRequest
-	324, // 373: stentor.v1.Admin.GetReport:input_type -> stentor.v1.GetReportRequest
-	326, // 374: stentor.v1.Admin.ResolveReport:input_type -> stentor.v1.ResolveReportRequest
-	328, // 375: stentor.v1.Admin.ListAuditRecords:input_type -> stentor.v1.ListAuditRecordsRequest
-	330, // 376: stentor.v1.Admin.SetAuditRetention:input_type -> stentor.v1.SetAuditRetentionRequest
-	155, // 377: stentor.v1.Admin.GetHold:input_type -> stentor.v1.GetHoldRequest
-	137, // 378: stentor.v1.Admin.GetAppConfig:input_type -> stentor.v1.GetAppConfigRequest
-	138, // 379: stentor.v1.Admin.SetAppConfig:input_type -> stentor.v1.SetAppConfigRequest
-	289, // 380: stentor.v1.Admin.GetPushProviders:input_type -> stentor.v1.GetPushProvidersRequest
-	290, // 381: stentor.v1.Admin.SetPushProviders:input_type -> stentor.v1.SetPushProvidersRequest
-	286, // 382: stentor.v1.Admin.GetPushDelivery:input_type -> stentor.v1.GetPushDeliveryRequest
-	287, // 383: stentor.v1.Admin.SetPushDelivery:input_type -> stentor.v1.SetPushDeliveryRequest
-	308, // 384: stentor.v1.Admin.GetContentChecks:input_type -> stentor.v1.GetContentChecksRequest
-	311, // 385: stentor.v1.Admin.PutWordFilter:input_type -> stentor.v1.PutWordFilterRequest
-	313, // 386: stentor.v1.Admin.SetSendHook:input_type -> stentor.v1.SetSendHookRequest
-	248, // 387: stentor.v1.Admin.CreateWebhook:input_type -> stentor.v1.CreateWebhookRequest
-	250, // 388: stentor.v1.Admin.ListWebhooks:input_type -> stentor.v1.ListWebhooksRequest
-	252, // 389: stentor.v1.Admin.UpdateWebhook:input_type -> stentor.v1.UpdateWebhookRequest
-	253, // 390: stentor.v1.Admin.RemoveWebhook:input_type -> stentor.v1.RemoveWebhookRequest
-	255, // 391: stentor.v1.Admin.RotateWebhookSecret:input_type -> stentor.v1.RotateWebhookSecretRequest
-	256, // 392: stentor.v1.Admin.TestWebhook:input_type -> stentor.v1.TestWebhookRequest
-	259, // 393: stentor.v1.Admin.ListDeadLetters:input_type -> stentor.v1.ListDeadLettersRequest
-	261, // 394: stentor.v1.Admin.ResolveDeadLetters:input_type -> stentor.v1.ResolveDeadLettersRequest
-	264, // 395: stentor.v1.Admin.GetKafkaSink:input_type -> stentor.v1.GetKafkaSinkRequest
-	266, // 396: stentor.v1.Admin.SetKafkaSink:input_type -> stentor.v1.SetKafkaSinkRequest
-	159, // 397: stentor.v1.Admin.GetAppUsage:input_type -> stentor.v1.GetAppUsageRequest
-	50,  // 398: stentor.v1.Admin.ListConnected:input_type -> stentor.v1.ListConnectedRequest
-	303, // 399: stentor.v1.Admin.GetSearchStatus:input_type -> stentor.v1.GetSearchStatusRequest
-	305, // 400: stentor.v1.Admin.ChangeSearch:input_type -> stentor.v1.ChangeSearchRequest
-	396, // 401: stentor.v1.Admin.CreateBot:input_type -> stentor.v1.CreateBotRequest
-	398, // 402: stentor.v1.Admin.ListBots:input_type -> stentor.v1.ListBotsRequest
-	400, // 403: stentor.v1.Admin.UpdateBot:input_type -> stentor.v1.UpdateBotRequest
-	401, // 404: stentor.v1.Admin.ReplaceBotToken:input_type -> stentor.v1.ReplaceBotTokenRequest
-	402, // 405: stentor.v1.Admin.RemoveBot:input_type -> stentor.v1.RemoveBotRequest
-	404, // 406: stentor.v1.Admin.GetBotAddress:input_type -> stentor.v1.GetBotAddressRequest
-	448, // 407: stentor.v1.Admin.SetPaymentProvider:input_type -> stentor.v1.SetPaymentProviderRequest
-	449, // 408: stentor.v1.Admin.GetPaymentProvider:input_type -> stentor.v1.GetPaymentProviderRequest
-	225, // 409: stentor.v1.Files.Get:input_type -> stentor.v1.GetFilesRequest
-	227, // 410: stentor.v1.Files.List:input_type -> stentor.v1.ListFilesRequest
-	229, // 411: stentor.v1.Files.Copy:input_type -> stentor.v1.CopyFileRequest
-	231, // 412: stentor.v1.Feed.CreateGroup:input_type -> stentor.v1.GroupTokenRequest
-	231, // 413: stentor.v1.Feed.ReplaceToken:input_type -> stentor.v1.GroupTokenRequest
-	233, // 414: stentor.v1.Feed.ListGroups:input_type -> stentor.v1.ListGroupsRequest
-	236, // 415: stentor.v1.Feed.ResetGroup:input_type -> stentor.v1.ResetGroupRequest
-	238, // 416: stentor.v1.Feed.DeleteGroup:input_type -> stentor.v1.DeleteGroupRequest
-	240, // 417: stentor.v1.Feed.Pull:input_type -> stentor.v1.PullRequest
-	242, // 418: stentor.v1.Feed.Ack:input_type -> stentor.v1.AckRequest
-	273, // 419: stentor.v1.Push.GetKey:input_type -> stentor.v1.GetPushKeyRequest
-	275, // 420: stentor.v1.Push.Register:input_type -> stentor.v1.RegisterPushRequest
-	276, // 421: stentor.v1.Push.Unregister:input_type -> stentor.v1.UnregisterPushRequest
-	277, // 422: stentor.v1.Push.GetSettings:input_type -> stentor.v1.GetPushSettingsRequest
-	278, // 423: stentor.v1.Push.SetPreferences:input_type -> stentor.v1.SetPushPreferencesRequest
-	279, // 424: stentor.v1.Push.Explain:input_type -> stentor.v1.ExplainPushRequest
-	283, // 425: stentor.v1.Push.Test:input_type -> stentor.v1.TestPushRequest
-	299, // 426: stentor.v1.Search.Messages:input_type -> stentor.v1.SearchRequest
-	315, // 427: stentor.v1.Moderation.Report:input_type -> stentor.v1.ReportRequest
-	334, // 428: stentor.v1.Calls.Start:input_type -> stentor.v1.StartCallRequest
-	335, // 429: stentor.v1.Calls.Join:input_type -> stentor.v1.JoinCallRequest
-	339, // 430: stentor.v1.Calls.Decline:input_type -> stentor.v1.DeclineCallRequest
-	340, // 431: stentor.v1.Calls.Leave:input_type -> stentor.v1.LeaveCallRequest
-	341, // 432: stentor.v1.Calls.End:input_type -> stentor.v1.EndCallRequest
-	342, // 433: stentor.v1.Calls.Renew:input_type -> stentor.v1.RenewCallRequest
-	343, // 434: stentor.v1.Calls.Get:input_type -> stentor.v1.GetCallRequest
-	345, // 435: stentor.v1.Encryption.Enable:input_type -> stentor.v1.EnableEncryptionRequest
-	346, // 436: stentor.v1.Encryption.Commit:input_type -> stentor.v1.CommitRequest
-	348, // 437: stentor.v1.Encryption.Annotate:input_type -> stentor.v1.AnnotateRequest
-	349, // 438: stentor.v1.Encryption.GetGroup:input_type -> stentor.v1.GetGroupRequest
-	351, // 439: stentor.v1.Encryption.GetWelcome:input_type -> stentor.v1.WelcomeRequest
-	351, // 440: stentor.v1.Encryption.ConfirmWelcome:input_type -> stentor.v1.WelcomeRequest
-	354, // 441: stentor.v1.Encryption.ListGroupKeys:input_type -> stentor.v1.ListGroupKeysRequest
-	358, // 442: stentor.v1.Encryption.ClaimKeyPackages:input_type -> stentor.v1.ClaimKeyPackagesRequest
-	361, // 443: stentor.v1.Encryption.GetKeys:input_type -> stentor.v1.GetKeysRequest
-	363, // 444: stentor.v1.Encryption.PublishKeys:input_type -> stentor.v1.PublishKeysRequest
-	365, // 445: stentor.v1.Encryption.ShareSecrets:input_type -> stentor.v1.ShareSecretsRequest
-	367, // 446: stentor.v1.Encryption.PutArchivePart:input_type -> stentor.v1.PutArchivePartRequest
-	369, // 447: stentor.v1.Encryption.ListArchiveParts:input_type -> stentor.v1.ListArchivePartsRequest
-	372, // 448: stentor.v1.Encryption.GetArchivePart:input_type -> stentor.v1.GetArchivePartRequest
-	374, // 449: stentor.v1.Encryption.ListExpiredCommits:input_type -> stentor.v1.ListExpiredCommitsRequest
-	377, // 450: stentor.v1.Encryption.GetDeletion:input_type -> stentor.v1.GetDeletionRequest
-	379, // 451: stentor.v1.Encryption.ReportMissing:input_type -> stentor.v1.ReportMissingRequest
-	381, // 452: stentor.v1.Encryption.AskResend:input_type -> stentor.v1.AskResendRequest
-	384, // 453: stentor.v1.Encryption.ListResendNotices:input_type -> stentor.v1.ListResendNoticesRequest
-	386, // 454: stentor.v1.Encryption.ListResendRequests:input_type -> stentor.v1.ListResendRequestsRequest
-	389, // 455: stentor.v1.Encryption.PutCopies:input_type -> stentor.v1.PutCopiesRequest
-	392, // 456: stentor.v1.Encryption.GetCopies:input_type -> stentor.v1.GetCopiesRequest
-	408, // 457: stentor.v1.Bots.ListInConversation:input_type -> stentor.v1.ListConversationBotsRequest
-	411, // 458: stentor.v1.Bots.PressButton:input_type -> stentor.v1.PressButtonRequest
-	412, // 459: stentor.v1.Bots.Invoke:input_type -> stentor.v1.InvokeRequest
-	414, // 460: stentor.v1.Bots.LaunchMiniApp:input_type -> stentor.v1.LaunchMiniAppRequest
-	416, // 461: stentor.v1.Bots.SendMiniAppResult:input_type -> stentor.v1.MiniAppResultRequest
-	417, // 462: stentor.v1.Bots.GetMe:input_type -> stentor.v1.GetMeRequest
-	419, // 463: stentor.v1.Bots.GetUpdates:input_type -> stentor.v1.GetUpdatesRequest
-	422, // 464: stentor.v1.Bots.SetCommands:input_type -> stentor.v1.SetCommandsRequest
-	424, // 465: stentor.v1.Bots.SetWebhook:input_type -> stentor.v1.SetBotWebhookRequest
-	427, // 466: stentor.v1.Bots.Answer:input_type -> stentor.v1.BotAnswerRequest
-	429, // 467: stentor.v1.Bots.StreamText:input_type -> stentor.v1.StreamTextRequest
-	431, // 468: stentor.v1.Bots.ResolveNumber:input_type -> stentor.v1.ResolveNumberRequest
-	433, // 469: stentor.v1.Cards.Get:input_type -> stentor.v1.GetCardsRequest
-	438, // 470: stentor.v1.Cards.ChangeTask:input_type -> stentor.v1.ChangeTaskRequest
-	439, // 471: stentor.v1.Cards.Respond:input_type -> stentor.v1.RespondRequest
-	440, // 472: stentor.v1.Cards.GetCalendarFile:input_type -> stentor.v1.GetCalendarFileRequest
-	443, // 473: stentor.v1.Payments.Checkout:input_type -> stentor.v1.CheckoutRequest
-	445, // 474: stentor.v1.Payments.Confirm:input_type -> stentor.v1.ConfirmCheckoutRequest
-	446, // 475: stentor.v1.Payments.List:input_type -> stentor.v1.ListPaymentsRequest
-	519, // 476: stentor.v1.Conversations.Create:output_type -> stentor.v1.CreateResponse
-	520, // 477: stentor.v1.Conversations.AddParticipant:output_type -> stentor.v1.ParticipantResponse
-	520, // 478: stentor.v1.Conversations.RemoveParticipant:output_type -> stentor.v1.ParticipantResponse
-	520, // 479: stentor.v1.Conversations.ChangeRole:output_type -> stentor.v1.ParticipantResponse
-	201, // 480: stentor.v1.Conversations.ChangeParticipants:output_type -> stentor.v1.BatchResponse
-	204, // 481: stentor.v1.Conversations.ListPublic:output_type -> stentor.v1.ListPublicResponse
-	467, // 482: stentor.v1.Conversations.Show:output_type -> stentor.v1.Conversation
-	521, // 483: stentor.v1.Conversations.List:output_type -> stentor.v1.ListResponse
-	184, // 484: stentor.v1.Conversations.Inbox:output_type -> stentor.v1.InboxResponse
-	189, // 485: stentor.v1.Conversations.Delete:output_type -> stentor.v1.DeleteConversationResponse
-	191, // 486: stentor.v1.Conversations.Clear:output_type -> stentor.v1.ClearResponse
-	522, // 487: stentor.v1.Conversations.ListParticipants:output_type -> stentor.v1.ListParticipantsResponse
-	523, // 488: stentor.v1.Conversations.Update:output_type -> stentor.v1.UpdateResponse
-	213, // 489: stentor.v1.Conversations.SetAvatar:output_type -> stentor.v1.SetAvatarResponse
-	216, // 490: stentor.v1.Conversations.GetAvatar:output_type -> stentor.v1.Avatar
-	523, // 491: stentor.v1.Conversations.SetPermissions:output_type -> stentor.v1.UpdateResponse
-	523, // 492: stentor.v1.Conversations.Restrict:output_type -> stentor.v1.UpdateResponse
-	524, // 493: stentor.v1.Conversations.ListBans:output_type -> stentor.v1.ListBansResponse
-	525, // 494: stentor.v1.Conversations.CreateLink:output_type -> stentor.v1.CreateLinkResponse
-	526, // 495: stentor.v1.Conversations.ListLinks:output_type -> stentor.v1.ListLinksResponse
-	523, // 496: stentor.v1.Conversations.RevokeLink:output_type -> stentor.v1.UpdateResponse
-	527, // 497: stentor.v1.Conversations.Join:output_type -> stentor.v1.JoinResponse
-	528, // 498: stentor.v1.Conversations.ListApplicants:output_type -> stentor.v1.ListApplicantsResponse
-	523, // 499: stentor.v1.Conversations.AnswerApplicant:output_type -> stentor.v1.UpdateResponse
-	172, // 500: stentor.v1.Conversations.AnswerInvitation:output_type -> stentor.v1.AnswerInvitationResponse
-	174, // 501: stentor.v1.Conversations.WithdrawInvitation:output_type -> stentor.v1.WithdrawInvitationResponse
-	176, // 502: stentor.v1.Conversations.ListInvited:output_type -> stentor.v1.ListInvitedResponse
-	179, // 503: stentor.v1.Conversations.AnswerMessageRequest:output_type -> stentor.v1.AnswerMessageRequestResponse
-	529, // 504: stentor.v1.Conversations.Explain:output_type -> stentor.v1.ExplainResponse
-	457, // 505: stentor.v1.Messages.Send:output_type -> stentor.v1.Sent
-	24,  // 506: stentor.v1.Messages.SendStream:output_type -> stentor.v1.SendAnswer
-	201, // 507: stentor.v1.Messages.SendBatch:output_type -> stentor.v1.BatchResponse
-	201, // 508: stentor.v1.Messages.DeleteBatch:output_type -> stentor.v1.BatchResponse
-	530, // 509: stentor.v1.Messages.React:output_type -> stentor.v1.RelateResponse
-	530, // 510: stentor.v1.Messages.Edit:output_type -> stentor.v1.RelateResponse
-	530, // 511: stentor.v1.Messages.Delete:output_type -> stentor.v1.RelateResponse
-	193, // 512: stentor.v1.Messages.DeleteForMe:output_type -> stentor.v1.DeleteForMeResponse
-	194, // 513: stentor.v1.Messages.Signal:output_type -> stentor.v1.SignalResponse
-	530, // 514: stentor.v1.Messages.Pin:output_type -> stentor.v1.RelateResponse
-	181, // 515: stentor.v1.Messages.ListPins:output_type -> stentor.v1.ListPinsResponse
-	530, // 516: stentor.v1.Messages.Vote:output_type -> stentor.v1.RelateResponse
-	530, // 517: stentor.v1.Messages.EndPoll:output_type -> stentor.v1.RelateResponse
-	26,  // 518: stentor.v1.Messages.ListReactions:output_type -> stentor.v1.ListReactionsResponse
-	531, // 519: stentor.v1.Messages.Schedule:output_type -> stentor.v1.ScheduleResponse
-	532, // 520: stentor.v1.Messages.Unschedule:output_type -> stentor.v1.UnscheduleResponse
-	533, // 521: stentor.v1.Messages.ListScheduled:output_type -> stentor.v1.ListScheduledResponse
-	534, // 522: stentor.v1.Messages.History:output_type -> stentor.v1.HistoryResponse
-	535, // 523: stentor.v1.Messages.ReadThread:output_type -> stentor.v1.ReadThreadResponse
-	536, // 524: stentor.v1.Messages.CountReceipts:output_type -> stentor.v1.CountReceiptsResponse
-	537, // 525: stentor.v1.Messages.GetSendState:output_type -> stentor.v1.SendStateResponse
-	29,  // 526: stentor.v1.Messages.Subscribe:output_type -> stentor.v1.SubscribeResponse
-	538, // 527: stentor.v1.Users.MoveCursors:output_type -> stentor.v1.CursorsMoved
-	187, // 528: stentor.v1.Users.CountUnread:output_type -> stentor.v1.UnreadTotal
-	31,  // 529: stentor.v1.Users.ListDevices:output_type -> stentor.v1.ListDevicesResponse
-	36,  // 530: stentor.v1.Users.RemoveDevice:output_type -> stentor.v1.RemoveDeviceResponse
-	218, // 531: stentor.v1.Users.SignOut:output_type -> stentor.v1.SignOutResponse
-	220, // 532: stentor.v1.Users.CreateSignInCode:output_type -> stentor.v1.CreateSignInCodeResponse
-	34,  // 533: stentor.v1.Users.CreateDevicePassword:output_type -> stentor.v1.CreateDevicePasswordResponse
-	539, // 534: stentor.v1.Users.UpdateProfile:output_type -> stentor.v1.UpdateProfileResponse
-	540, // 535: stentor.v1.Users.GetProfiles:output_type -> stentor.v1.GetProfilesResponse
-	210, // 536: stentor.v1.Users.WatchProfiles:output_type -> stentor.v1.WatchProfilesResponse
-	207, // 537: stentor.v1.Users.Search:output_type -> stentor.v1.SearchUsersResponse
-	213, // 538: stentor.v1.Users.SetAvatar:output_type -> stentor.v1.SetAvatarResponse
-	216, // 539: stentor.v1.Users.GetAvatar:output_type -> stentor.v1.Avatar
-	541, // 540: stentor.v1.Users.SetView:output_type -> stentor.v1.SetViewResponse
-	164, // 541: stentor.v1.Users.RequestContact:output_type -> stentor.v1.ContactResponse
-	164, // 542: stentor.v1.Users.AnswerContact:output_type -> stentor.v1.ContactResponse
-	164, // 543: stentor.v1.Users.RemoveContact:output_type -> stentor.v1.ContactResponse
-	166, // 544: stentor.v1.Users.ListContacts:output_type -> stentor.v1.ListContactsResponse
-	169, // 545: stentor.v1.Users.ListInvitations:output_type -> stentor.v1.ListInvitationsResponse
-	542, // 546: stentor.v1.Users.Block:output_type -> stentor.v1.BlockResponse
-	543, // 547: stentor.v1.Users.ListBlocked:output_type -> stentor.v1.ListBlockedResponse
-	544, // 548: stentor.v1.Presence.Get:output_type -> stentor.v1.GetPresenceResponse
-	545, // 549: stentor.v1.Presence.Set:output_type -> stentor.v1.SetPresenceResponse
-	544, // 550: stentor.v1.Presence.Watch:output_type -> stentor.v1.GetPresenceResponse
-	38,  // 551: stentor.v1.Gateways.Locate:output_type -> stentor.v1.LocateResponse
-	222, // 552: stentor.v1.Gateways.RedeemSignInCode:output_type -> stentor.v1.RedeemSignInCodeResponse
-	121, // 553: stentor.v1.Admin.Status:output_type -> stentor.v1.StatusResponse
-	126, // 554: stentor.v1.Admin.Shards:output_type -> stentor.v1.ShardsResponse
-	124, // 555: stentor.v1.Admin.Cordon:output_type -> stentor.v1.CordonResponse
-	128, // 556: stentor.v1.Admin.TransferLeader:output_type -> stentor.v1.TransferLeaderResponse
-	136, // 557: stentor.v1.Admin.VerifyLocal:output_type -> stentor.v1.VerifyLocalResponse
-	131, // 558: stentor.v1.Admin.Scrub:output_type -> stentor.v1.ScrubResponse
-	102, // 559: stentor.v1.Admin.Upgrade:output_type -> stentor.v1.UpgradeResponse
-	105, // 560: stentor.v1.Admin.ListApps:output_type -> stentor.v1.ListAppsResponse
-	107, // 561: stentor.v1.Admin.PutApp:output_type -> stentor.v1.PutAppResponse
-	111, // 562: stentor.v1.Admin.RemoveApp:output_type -> stentor.v1.RemoveAppResponse
-	109, // 563: stentor.v1.Admin.FreezeApp:output_type -> stentor.v1.FreezeAppResponse
-	113, // 564: stentor.v1.Admin.Revoke:output_type -> stentor.v1.RevokeResponse
-	100, // 565: stentor.v1.Admin.RotateGossipKey:output_type -> stentor.v1.RotateGossipKeyResponse
-	80,  // 566: stentor.v1.Admin.Rebalance:output_type -> stentor.v1.RebalanceResponse
-	83,  // 567: stentor.v1.Admin.MoveReplica:output_type -> stentor.v1.MoveReplicaResponse
-	85,  // 568: stentor.v1.Admin.SplitShard:output_type -> stentor.v1.SplitShardResponse
-	87,  // 569: stentor.v1.Admin.GetAutoSplit:output_type -> stentor.v1.AutoSplit
-	87,  // 570: stentor.v1.Admin.SetAutoSplit:output_type -> stentor.v1.AutoSplit
-	91,  // 571: stentor.v1.Admin.ChangeBroker:output_type -> stentor.v1.ChangeBrokerResponse
-	95,  // 572: stentor.v1.Admin.SetRegions:output_type -> stentor.v1.SetRegionsResponse
-	97,  // 573: stentor.v1.Admin.Rescue:output_type -> stentor.v1.RescueResponse
-	59,  // 574: stentor.v1.Admin.ReadShard:output_type -> stentor.v1.ReadShardResponse
-	66,  // 575: stentor.v1.Admin.AppendImported:output_type -> stentor.v1.AppendImportedResponse
-	64,  // 576: stentor.v1.Admin.Restore:output_type -> stentor.v1.RestoreResponse
-	68,  // 577: stentor.v1.Admin.NoteBackup:output_type -> stentor.v1.NoteBackupResponse
-	71,  // 578: stentor.v1.Admin.GetBackupState:output_type -> stentor.v1.GetBackupStateResponse
-	76,  // 579: stentor.v1.Admin.SetRestoreState:output_type -> stentor.v1.SetRestoreStateResponse
-	78,  // 580: stentor.v1.Admin.RestoreSettings:output_type -> stentor.v1.RestoreSettingsResponse
-	53,  // 581: stentor.v1.Admin.Hold:output_type -> stentor.v1.HoldResponse
-	55,  // 582: stentor.v1.Admin.Retention:output_type -> stentor.v1.RetentionResponse
-	57,  // 583: stentor.v1.Admin.EraseUser:output_type -> stentor.v1.EraseUserResponse
-	41,  // 584: stentor.v1.Admin.Preview:output_type -> stentor.v1.PreviewResponse
-	43,  // 585: stentor.v1.Admin.FindConversations:output_type -> stentor.v1.FindConversationsResponse
-	45,  // 586: stentor.v1.Admin.InspectConversation:output_type -> stentor.v1.InspectConversationResponse
-	48,  // 587: stentor.v1.Admin.InspectUser:output_type -> stentor.v1.InspectUserResponse
-	144, // 588: stentor.v1.Admin.GetSafeguards:output_type -> stentor.v1.Safeguards
-	144, // 589: stentor.v1.Admin.SetSafeguards:output_type -> stentor.v1.Safeguards
-	148, // 590: stentor.v1.Admin.SuspendUser:output_type -> stentor.v1.SuspendUserResponse
-	151, // 591: stentor.v1.Admin.ListSuspensions:output_type -> stentor.v1.ListSuspensionsResponse
-	153, // 592: stentor.v1.Admin.ListUsers:output_type -> stentor.v1.ListUsersResponse
-	321, // 593: stentor.v1.Admin.ListReports:output_type -> stentor.v1.ListReportsResponse
-	323, // 594: stentor.v1.Admin.CountReports:output_type -> stentor.v1.CountReportsResponse
-	325, // 595: stentor.v1.Admin.GetReport:output_type -> stentor.v1.GetReportResponse
-	319, // 596: stentor.v1.Admin.ResolveReport:output_type -> stentor.v1.Report
-	329, // 597: stentor.v1.Admin.ListAuditRecords:output_type -> stentor.v1.ListAuditRecordsResponse
-	331, // 598: stentor.v1.Admin.SetAuditRetention:output_type -> stentor.v1.SetAuditRetentionResponse
-	156, // 599: stentor.v1.Admin.GetHold:output_type -> stentor.v1.GetHoldResponse
-	139, // 600: stentor.v1.Admin.GetAppConfig:output_type -> stentor.v1.AppConfig
-	139, // 601: stentor.v1.Admin.SetAppConfig:output_type -> stentor.v1.AppConfig
-	295, // 602: stentor.v1.Admin.GetPushProviders:output_type -> stentor.v1.PushProviders
-	295, // 603: stentor.v1.Admin.SetPushProviders:output_type -> stentor.v1.PushProviders
-	288, // 604: stentor.v1.Admin.GetPushDelivery:output_type -> stentor.v1.PushDelivery
-	288, // 605: stentor.v1.Admin.SetPushDelivery:output_type -> stentor.v1.PushDelivery
-	309, // 606: stentor.v1.Admin.GetContentChecks:output_type -> stentor.v1.ContentChecks
-	309, // 607: stentor.v1.Admin.PutWordFilter:output_type -> stentor.v1.ContentChecks
-	314, // 608: stentor.v1.Admin.SetSendHook:output_type -> stentor.v1.SetSendHookResponse
-	249, // 609: stentor.v1.Admin.CreateWebhook:output_type -> stentor.v1.WebhookWithSecret
-	251, // 610: stentor.v1.Admin.ListWebhooks:output_type -> stentor.v1.ListWebhooksResponse
-	246, // 611: stentor.v1.Admin.UpdateWebhook:output_type -> stentor.v1.Webhook
-	254, // 612: stentor.v1.Admin.RemoveWebhook:output_type -> stentor.v1.RemoveWebhookResponse
-	249, // 613: stentor.v1.Admin.RotateWebhookSecret:output_type -> stentor.v1.WebhookWithSecret
-	257, // 614: stentor.v1.Admin.TestWebhook:output_type -> stentor.v1.TestWebhookResponse
-	260, // 615: stentor.v1.Admin.ListDeadLetters:output_type -> stentor.v1.ListDeadLettersResponse
-	262, // 616: stentor.v1.Admin.ResolveDeadLetters:output_type -> stentor.v1.ResolveDeadLettersResponse
-	265, // 617: stentor.v1.Admin.GetKafkaSink:output_type -> stentor.v1.GetKafkaSinkResponse
-	267, // 618: stentor.v1.Admin.SetKafkaSink:output_type -> stentor.v1.SetKafkaSinkResponse
-	160, // 619: stentor.v1.Admin.GetAppUsage:output_type -> stentor.v1.AppUsage
-	51,  // 620: stentor.v1.Admin.ListConnected:output_type -> stentor.v1.ListConnectedResponse
-	304, // 621: stentor.v1.Admin.GetSearchStatus:output_type -> stentor.v1.SearchStatus
-	307, // 622: stentor.v1.Admin.ChangeSearch:output_type -> stentor.v1.ChangeSearchResponse
-	397, // 623: stentor.v1.Admin.CreateBot:output_type -> stentor.v1.BotWithToken
-	399, // 624: stentor.v1.Admin.ListBots:output_type -> stentor.v1.ListBotsResponse
-	395, // 625: stentor.v1.Admin.UpdateBot:output_type -> stentor.v1.Bot
-	397, // 626: stentor.v1.Admin.ReplaceBotToken:output_type -> stentor.v1.BotWithToken
-	403, // 627: stentor.v1.Admin.RemoveBot:output_type -> stentor.v1.RemoveBotResponse
-	405, // 628: stentor.v1.Admin.GetBotAddress:output_type -> stentor.v1.BotAddress
-	450, // 629: stentor.v1.Admin.SetPaymentProvider:output_type -> stentor.v1.PaymentProvider
-	450, // 630: stentor.v1.Admin.GetPaymentProvider:output_type -> stentor.v1.PaymentProvider
-	226, // 631: stentor.v1.Files.Get:output_type -> stentor.v1.GetFilesResponse
-	228, // 632: stentor.v1.Files.List:output_type -> stentor.v1.ListFilesResponse
-	223, // 633: stentor.v1.Files.Copy:output_type -> stentor.v1.File
-	232, // 634: stentor.v1.Feed.CreateGroup:output_type -> stentor.v1.GroupTokenResponse
-	232, // 635: stentor.v1.Feed.ReplaceToken:output_type -> stentor.v1.GroupTokenResponse
-	234, // 636: stentor.v1.Feed.ListGroups:output_type -> stentor.v1.ListGroupsResponse
-	237, // 637: stentor.v1.Feed.ResetGroup:output_type -> stentor.v1.ResetGroupResponse
-	239, // 638: stentor.v1.Feed.DeleteGroup:output_type -> stentor.v1.DeleteGroupResponse
-	241, // 639: stentor.v1.Feed.Pull:output_type -> stentor.v1.PullResponse
-	243, // 640: stentor.v1.Feed.Ack:output_type -> stentor.v1.AckResponse
-	274, // 641: stentor.v1.Push.GetKey:output_type -> stentor.v1.GetPushKeyResponse
-	271, // 642: stentor.v1.Push.Register:output_type -> stentor.v1.PushSettings
-	271, // 643: stentor.v1.Push.Unregister:output_type -> stentor.v1.PushSettings
-	271, // 644: stentor.v1.Push.GetSettings:output_type -> stentor.v1.PushSettings
-	271, // 645: stentor.v1.Push.SetPreferences:output_type -> stentor.v1.PushSettings
-	280, // 646: stentor.v1.Push.Explain:output_type -> stentor.v1.ExplainPushResponse
-	284, // 647: stentor.v1.Push.Test:output_type -> stentor.v1.TestPushResponse
-	300, // 648: stentor.v1.Search.Messages:output_type -> stentor.v1.SearchResponse
-	316, // 649: stentor.v1.Moderation.Report:output_type -> stentor.v1.ReportResponse
-	336, // 650: stentor.v1.Calls.Start:output_type -> stentor.v1.JoinCallResponse
-	336, // 651: stentor.v1.Calls.Join:output_type -> stentor.v1.JoinCallResponse
-	344, // 652: stentor.v1.Calls.Decline:output_type -> stentor.v1.CallResponse
-	344, // 653: stentor.v1.Calls.Leave:output_type -> stentor.v1.CallResponse
-	344, // 654: stentor.v1.Calls.End:output_type -> stentor.v1.CallResponse
-	336, // 655: stentor.v1.Calls.Renew:output_type -> stentor.v1.JoinCallResponse
-	344, // 656: stentor.v1.Calls.Get:output_type -> stentor.v1.CallResponse
-	523, // 657: stentor.v1.Encryption.Enable:output_type -> stentor.v1.UpdateResponse
-	347, // 658: stentor.v1.Encryption.Commit:output_type -> stentor.v1.CommitResponse
-	530, // 659: stentor.v1.Encryption.Annotate:output_type -> stentor.v1.RelateResponse
-	350, // 660: stentor.v1.Encryption.GetGroup:output_type -> stentor.v1.GetGroupResponse
-	352, // 661: stentor.v1.Encryption.GetWelcome:output_type -> stentor.v1.GetWelcomeResponse
-	353, // 662: stentor.v1.Encryption.ConfirmWelcome:output_type -> stentor.v1.ConfirmWelcomeResponse
-	355, // 663: stentor.v1.Encryption.ListGroupKeys:output_type -> stentor.v1.ListGroupKeysResponse
-	359, // 664: stentor.v1.Encryption.ClaimKeyPackages:output_type -> stentor.v1.ClaimKeyPackagesResponse
-	362, // 665: stentor.v1.Encryption.GetKeys:output_type -> stentor.v1.GetKeysResponse
-	364, // 666: stentor.v1.Encryption.PublishKeys:output_type -> stentor.v1.PublishKeysResponse
-	366, // 667: stentor.v1.Encryption.ShareSecrets:output_type -> stentor.v1.ShareSecretsResponse
-	368, // 668: stentor.v1.Encryption.PutArchivePart:output_type -> stentor.v1.PutArchivePartResponse
-	370, // 669: stentor.v1.Encryption.ListArchiveParts:output_type -> stentor.v1.ListArchivePartsResponse
-	373, // 670: stentor.v1.Encryption.GetArchivePart:output_type -> stentor.v1.GetArchivePartResponse
-	375, // 671: stentor.v1.Encryption.ListExpiredCommits:output_type -> stentor.v1.ListExpiredCommitsResponse
-	378, // 672: stentor.v1.Encryption.GetDeletion:output_type -> stentor.v1.GetDeletionResponse
-	380, // 673: stentor.v1.Encryption.ReportMissing:output_type -> stentor.v1.ReportMissingResponse
-	383, // 674: stentor.v1.Encryption.AskResend:output_type -> stentor.v1.AskResendResponse
-	385, // 675: stentor.v1.Encryption.ListResendNotices:output_type -> stentor.v1.ListResendNoticesResponse
-	387, // 676: stentor.v1.Encryption.ListResendRequests:output_type -> stentor.v1.ListResendRequestsResponse
-	391, // 677: stentor.v1.Encryption.PutCopies:output_type -> stentor.v1.PutCopiesResponse
-	393, // 678: stentor.v1.Encryption.GetCopies:output_type -> stentor.v1.GetCopiesResponse
-	409, // 679: stentor.v1.Bots.ListInConversation:output_type -> stentor.v1.ListConversationBotsResponse
-	413, // 680: stentor.v1.Bots.PressButton:output_type -> stentor.v1.QueuedUpdate
-	413, // 681: stentor.v1.Bots.Invoke:output_type -> stentor.v1.QueuedUpdate
-	415, // 682: stentor.v1.Bots.LaunchMiniApp:output_type -> stentor.v1.LaunchMiniAppResponse
-	413, // 683: stentor.v1.Bots.SendMiniAppResult:output_type -> stentor.v1.QueuedUpdate
-	418, // 684: stentor.v1.Bots.GetMe:output_type -> stentor.v1.GetMeResponse
-	420, // 685: stentor.v1.Bots.GetUpdates:output_type -> stentor.v1.GetUpdatesResponse
-	423, // 686: stentor.v1.Bots.SetCommands:output_type -> stentor.v1.SetCommandsResponse
-	426, // 687: stentor.v1.Bots.SetWebhook:output_type -> stentor.v1.SetBotWebhookResponse
-	428, // 688: stentor.v1.Bots.Answer:output_type -> stentor.v1.BotAnswerResponse
-	430, // 689: stentor.v1.Bots.StreamText:output_type -> stentor.v1.StreamTextResponse
-	432, // 690: stentor.v1.Bots.ResolveNumber:output_type -> stentor.v1.ResolveNumberResponse
-	434, // 691: stentor.v1.Cards.Get:output_type -> stentor.v1.GetCardsResponse
-	530, // 692: stentor.v1.Cards.ChangeTask:output_type -> stentor.v1.RelateResponse
-	530, // 693: stentor.v1.Cards.Respond:output_type -> stentor.v1.RelateResponse
-	441, // 694: stentor.v1.Cards.GetCalendarFile:output_type -> stentor.v1.CalendarFile
-	444, // 695: stentor.v1.Payments.Checkout:output_type -> stentor.v1.CheckoutResponse
-	442, // 696: stentor.v1.Payments.Confirm:output_type -> stentor.v1.Payment
-	447, // 697: stentor.v1.Payments.List:output_type -> stentor.v1.ListPaymentsResponse
-	476, // [476:698] is the sub-list for method output_type
-	254, // [254:476] is the sub-list for method input_type
-	253, // [253:254] is the sub-list for extension type_name
-	251, // [251:253] is the sub-list for extension extendee
-	0,   // [0:251] is the sub-list for field type_name
+	457, // 17: stentor.v1.FindConversationsRequest.fields:type_name -> stentor.v1.FindConversationsRequest.FieldsEntry
+	474, // 18: stentor.v1.FindConversationsResponse.conversations:type_name -> stentor.v1.Conversation
+	46,  // 19: stentor.v1.InspectConversationResponse.replicas:type_name -> stentor.v1.ReplicaHead
+	49,  // 20: stentor.v1.InspectUserResponse.devices:type_name -> stentor.v1.DeviceSession
+	32,  // 21: stentor.v1.DeviceSession.device:type_name -> stentor.v1.Device
+	60,  // 22: stentor.v1.ReadShardResponse.changed:type_name -> stentor.v1.KeyRange
+	62,  // 23: stentor.v1.RestoreRequest.parts:type_name -> stentor.v1.RestorePart
+	63,  // 24: stentor.v1.RestorePart.rows:type_name -> stentor.v1.BackupRow
+	69,  // 25: stentor.v1.NoteBackupRequest.lineage:type_name -> stentor.v1.BackupLineage
+	1,   // 26: stentor.v1.GetBackupStateRequest.part:type_name -> stentor.v1.BackupStatePart
+	73,  // 27: stentor.v1.GetBackupStateResponse.apps:type_name -> stentor.v1.AppSettings
+	69,  // 28: stentor.v1.GetBackupStateResponse.lineage:type_name -> stentor.v1.BackupLineage
+	144, // 29: stentor.v1.GetBackupStateResponse.safeguards:type_name -> stentor.v1.Safeguards
+	72,  // 30: stentor.v1.GetBackupStateResponse.restoring_apps:type_name -> stentor.v1.RestoringApp
+	115, // 31: stentor.v1.AppSettings.keys:type_name -> stentor.v1.SigningKey
+	74,  // 32: stentor.v1.AppSettings.revocations:type_name -> stentor.v1.Revocation
+	139, // 33: stentor.v1.AppSettings.config:type_name -> stentor.v1.AppConfig
+	149, // 34: stentor.v1.AppSettings.suspensions:type_name -> stentor.v1.Suspension
+	69,  // 35: stentor.v1.SetRestoreStateRequest.lineage:type_name -> stentor.v1.BackupLineage
+	73,  // 36: stentor.v1.RestoreSettingsRequest.settings:type_name -> stentor.v1.AppSettings
+	81,  // 37: stentor.v1.RebalanceResponse.moves:type_name -> stentor.v1.Move
+	86,  // 38: stentor.v1.SplitShardResponse.parent:type_name -> stentor.v1.ShardHalf
+	86,  // 39: stentor.v1.SplitShardResponse.child:type_name -> stentor.v1.ShardHalf
+	2,   // 40: stentor.v1.ChangeBrokerRequest.action:type_name -> stentor.v1.BrokerAction
+	94,  // 41: stentor.v1.SetRegionsRequest.leaders:type_name -> stentor.v1.RegionList
+	98,  // 42: stentor.v1.RescueResponse.shards:type_name -> stentor.v1.RescuedShard
+	3,   // 43: stentor.v1.UpgradeRequest.action:type_name -> stentor.v1.UpgradeAction
+	103, // 44: stentor.v1.UpgradeResponse.nodes:type_name -> stentor.v1.UpgradeNode
+	114, // 45: stentor.v1.ListAppsResponse.apps:type_name -> stentor.v1.App
+	114, // 46: stentor.v1.PutAppRequest.app:type_name -> stentor.v1.App
+	115, // 47: stentor.v1.App.keys:type_name -> stentor.v1.SigningKey
+	118, // 48: stentor.v1.NodeStatus.disk:type_name -> stentor.v1.DiskStatus
+	122, // 49: stentor.v1.NodeStatus.faults:type_name -> stentor.v1.NodeFault
+	120, // 50: stentor.v1.ShardStatus.replicas:type_name -> stentor.v1.ReplicaStatus
+	117, // 51: stentor.v1.StatusResponse.nodes:type_name -> stentor.v1.NodeStatus
+	119, // 52: stentor.v1.StatusResponse.shards:type_name -> stentor.v1.ShardStatus
+	92,  // 53: stentor.v1.StatusResponse.regions:type_name -> stentor.v1.Regions
+	119, // 54: stentor.v1.ShardsResponse.shards:type_name -> stentor.v1.ShardStatus
+	118, // 55: stentor.v1.ShardsResponse.disk:type_name -> stentor.v1.DiskStatus
+	133, // 56: stentor.v1.VerifyLocalRequest.at:type_name -> stentor.v1.ShardPosition
+	133, // 57: stentor.v1.ScrubRequest.at:type_name -> stentor.v1.ShardPosition
+	132, // 58: stentor.v1.ScrubResponse.brokers:type_name -> stentor.v1.ScrubBacklog
+	134, // 59: stentor.v1.VerifyLocalResponse.replicas:type_name -> stentor.v1.ReplicaReport
+	135, // 60: stentor.v1.VerifyLocalResponse.problems:type_name -> stentor.v1.Problem
+	139, // 61: stentor.v1.SetAppConfigRequest.config:type_name -> stentor.v1.AppConfig
+	141, // 62: stentor.v1.AppConfig.policy:type_name -> stentor.v1.Policy
+	142, // 63: stentor.v1.AppConfig.tokens:type_name -> stentor.v1.TokenRules
+	143, // 64: stentor.v1.AppConfig.limits:type_name -> stentor.v1.AppLimits
+	140, // 65: stentor.v1.AppConfig.encryption:type_name -> stentor.v1.EncryptionPolicy
+	475, // 66: stentor.v1.EncryptionPolicy.mode:type_name -> stentor.v1.EncryptionMode
+	4,   // 67: stentor.v1.Policy.add_users:type_name -> stentor.v1.Reach
+	4,   // 68: stentor.v1.Policy.direct_messages:type_name -> stentor.v1.Reach
+	476, // 69: stentor.v1.Policy.list_subscribers:type_name -> stentor.v1.Role
+	476, // 70: stentor.v1.Policy.mention_everybody:type_name -> stentor.v1.Role
+	458, // 71: stentor.v1.Policy.devices_per_kind:type_name -> stentor.v1.Policy.DevicesPerKindEntry
+	8,   // 72: stentor.v1.Policy.directory:type_name -> stentor.v1.Directory
+	157, // 73: stentor.v1.Policy.user_rates:type_name -> stentor.v1.Rates
+	5,   // 74: stentor.v1.AppLimits.preset:type_name -> stentor.v1.RatePreset
+	157, // 75: stentor.v1.AppLimits.user_rates:type_name -> stentor.v1.Rates
+	157, // 76: stentor.v1.AppLimits.app_rates:type_name -> stentor.v1.Rates
+	157, // 77: stentor.v1.AppLimits.bot_rates:type_name -> stentor.v1.Rates
+	149, // 78: stentor.v1.SuspendUserResponse.suspension:type_name -> stentor.v1.Suspension
+	149, // 79: stentor.v1.ListSuspensionsResponse.suspensions:type_name -> stentor.v1.Suspension
+	154, // 80: stentor.v1.ListUsersResponse.users:type_name -> stentor.v1.ListedUser
+	477, // 81: stentor.v1.ListedUser.profile:type_name -> stentor.v1.Profile
+	149, // 82: stentor.v1.ListedUser.suspension:type_name -> stentor.v1.Suspension
+	158, // 83: stentor.v1.Rates.sends:type_name -> stentor.v1.RateLimit
+	158, // 84: stentor.v1.Rates.send_bytes:type_name -> stentor.v1.RateLimit
+	158, // 85: stentor.v1.Rates.signals:type_name -> stentor.v1.RateLimit
+	158, // 86: stentor.v1.Rates.calls:type_name -> stentor.v1.RateLimit
+	158, // 87: stentor.v1.Rates.creations:type_name -> stentor.v1.RateLimit
+	158, // 88: stentor.v1.Rates.additions:type_name -> stentor.v1.RateLimit
+	158, // 89: stentor.v1.Rates.sessions:type_name -> stentor.v1.RateLimit
+	6,   // 90: stentor.v1.ListContactsRequest.state:type_name -> stentor.v1.ContactState
+	167, // 91: stentor.v1.ListContactsResponse.contacts:type_name -> stentor.v1.Contact
+	6,   // 92: stentor.v1.Contact.state:type_name -> stentor.v1.ContactState
+	170, // 93: stentor.v1.ListInvitationsResponse.invitations:type_name -> stentor.v1.ReceivedInvitation
+	177, // 94: stentor.v1.ListInvitedResponse.users:type_name -> stentor.v1.InvitedUser
+	476, // 95: stentor.v1.InvitedUser.role:type_name -> stentor.v1.Role
+	182, // 96: stentor.v1.ListPinsResponse.pins:type_name -> stentor.v1.PinnedMessage
+	185, // 97: stentor.v1.InboxResponse.entries:type_name -> stentor.v1.InboxEntry
+	187, // 98: stentor.v1.InboxResponse.unread:type_name -> stentor.v1.UnreadTotal
+	474, // 99: stentor.v1.InboxEntry.conversation:type_name -> stentor.v1.Conversation
+	467, // 100: stentor.v1.InboxEntry.last_message:type_name -> stentor.v1.Event
+	467, // 101: stentor.v1.InboxEntry.last_call:type_name -> stentor.v1.Event
+	196, // 102: stentor.v1.SendBatchRequest.sends:type_name -> stentor.v1.BatchSend
+	478, // 103: stentor.v1.BatchSend.message:type_name -> stentor.v1.Send
+	198, // 104: stentor.v1.DeleteBatchRequest.messages:type_name -> stentor.v1.BatchDelete
+	200, // 105: stentor.v1.ChangeParticipantsRequest.changes:type_name -> stentor.v1.ParticipantChange
+	7,   // 106: stentor.v1.ParticipantChange.action:type_name -> stentor.v1.ParticipantAction
+	476, // 107: stentor.v1.ParticipantChange.role:type_name -> stentor.v1.Role
+	202, // 108: stentor.v1.BatchResponse.results:type_name -> stentor.v1.BatchResult
+	468, // 109: stentor.v1.BatchResult.refusal:type_name -> stentor.v1.Refusal
+	205, // 110: stentor.v1.ListPublicResponse.conversations:type_name -> stentor.v1.PublicConversation
+	479, // 111: stentor.v1.PublicConversation.kind:type_name -> stentor.v1.ConversationKind
+	208, // 112: stentor.v1.SearchUsersResponse.users:type_name -> stentor.v1.FoundUser
+	480, // 113: stentor.v1.WatchProfilesResponse.profiles:type_name -> stentor.v1.UserProfile
+	481, // 114: stentor.v1.File.kind:type_name -> stentor.v1.FileKind
+	226, // 115: stentor.v1.File.key:type_name -> stentor.v1.FileKey
+	225, // 116: stentor.v1.GetFilesResponse.files:type_name -> stentor.v1.File
+	481, // 117: stentor.v1.ListFilesRequest.kinds:type_name -> stentor.v1.FileKind
+	225, // 118: stentor.v1.ListFilesResponse.files:type_name -> stentor.v1.File
+	9,   // 119: stentor.v1.FeedEntry.kind:type_name -> stentor.v1.FeedEntryKind
+	479, // 120: stentor.v1.FeedEntry.conversation_kind:type_name -> stentor.v1.ConversationKind
+	467, // 121: stentor.v1.FeedEntry.event:type_name -> stentor.v1.Event
+	237, // 122: stentor.v1.ListGroupsResponse.groups:type_name -> stentor.v1.ConsumerStatus
+	237, // 123: stentor.v1.ListGroupsResponse.built_in:type_name -> stentor.v1.ConsumerStatus
+	10,  // 124: stentor.v1.ResetGroupRequest.to:type_name -> stentor.v1.FeedStart
+	232, // 125: stentor.v1.PullResponse.entries:type_name -> stentor.v1.FeedEntry
+	479, // 126: stentor.v1.DeliveryFilter.conversation_kinds:type_name -> stentor.v1.ConversationKind
+	246, // 127: stentor.v1.WebhookSettings.filter:type_name -> stentor.v1.DeliveryFilter
+	247, // 128: stentor.v1.Webhook.settings:type_name -> stentor.v1.WebhookSettings
+	11,  // 129: stentor.v1.Webhook.state:type_name -> stentor.v1.WebhookState
+	249, // 130: stentor.v1.Webhook.status:type_name -> stentor.v1.DeliveryStatus
+	247, // 131: stentor.v1.CreateWebhookRequest.settings:type_name -> stentor.v1.WebhookSettings
+	248, // 132: stentor.v1.WebhookWithSecret.webhook:type_name -> stentor.v1.Webhook
+	248, // 133: stentor.v1.ListWebhooksResponse.webhooks:type_name -> stentor.v1.Webhook
+	247, // 134: stentor.v1.UpdateWebhookRequest.settings:type_name -> stentor.v1.WebhookSettings
+	9,   // 135: stentor.v1.DeadLetter.kind:type_name -> stentor.v1.FeedEntryKind
+	260, // 136: stentor.v1.ListDeadLettersResponse.dead_letters:type_name -> stentor.v1.DeadLetter
+	12,  // 137: stentor.v1.ResolveDeadLettersRequest.action:type_name -> stentor.v1.DeadLetterAction
+	246, // 138: stentor.v1.KafkaSink.filter:type_name -> stentor.v1.DeliveryFilter
+	13,  // 139: stentor.v1.KafkaSink.sasl:type_name -> stentor.v1.SaslMechanism
+	14,  // 140: stentor.v1.KafkaSink.compression:type_name -> stentor.v1.KafkaCompression
+	265, // 141: stentor.v1.GetKafkaSinkResponse.sink:type_name -> stentor.v1.KafkaSink
+	249, // 142: stentor.v1.GetKafkaSinkResponse.status:type_name -> stentor.v1.DeliveryStatus
+	265, // 143: stentor.v1.SetKafkaSinkRequest.sink:type_name -> stentor.v1.KafkaSink
+	15,  // 144: stentor.v1.PushToken.provider:type_name -> stentor.v1.PushProvider
+	482, // 145: stentor.v1.PushPreferences.level:type_name -> stentor.v1.PushLevel
+	272, // 146: stentor.v1.PushPreferences.quiet_hours:type_name -> stentor.v1.QuietHours
+	271, // 147: stentor.v1.PushSettings.preferences:type_name -> stentor.v1.PushPreferences
+	274, // 148: stentor.v1.PushSettings.devices:type_name -> stentor.v1.PushDevice
+	271, // 149: stentor.v1.PushSettings.conversation:type_name -> stentor.v1.PushPreferences
+	15,  // 150: stentor.v1.PushDevice.provider:type_name -> stentor.v1.PushProvider
+	271, // 151: stentor.v1.PushDevice.preferences:type_name -> stentor.v1.PushPreferences
+	270, // 152: stentor.v1.RegisterPushRequest.token:type_name -> stentor.v1.PushToken
+	271, // 153: stentor.v1.SetPushPreferencesRequest.preferences:type_name -> stentor.v1.PushPreferences
+	283, // 154: stentor.v1.ExplainPushResponse.devices:type_name -> stentor.v1.PushDecision
+	15,  // 155: stentor.v1.PushDecision.provider:type_name -> stentor.v1.PushProvider
+	284, // 156: stentor.v1.PushDecision.attempts:type_name -> stentor.v1.PushAttempt
+	284, // 157: stentor.v1.TestPushResponse.attempts:type_name -> stentor.v1.PushAttempt
+	294, // 158: stentor.v1.SetPushProvidersRequest.vapid:type_name -> stentor.v1.SetVapid
+	295, // 159: stentor.v1.SetPushProvidersRequest.apns:type_name -> stentor.v1.SetApns
+	296, // 160: stentor.v1.SetPushProvidersRequest.fcm:type_name -> stentor.v1.SetFcm
+	459, // 161: stentor.v1.SetPushProvidersRequest.translations:type_name -> stentor.v1.SetPushProvidersRequest.TranslationsEntry
+	460, // 162: stentor.v1.PushTexts.texts:type_name -> stentor.v1.PushTexts.TextsEntry
+	298, // 163: stentor.v1.PushProviders.web_push:type_name -> stentor.v1.WebPushProvider
+	299, // 164: stentor.v1.PushProviders.apns:type_name -> stentor.v1.ApnsProvider
+	300, // 165: stentor.v1.PushProviders.fcm:type_name -> stentor.v1.FcmProvider
+	299, // 166: stentor.v1.PushProviders.additional_apns:type_name -> stentor.v1.ApnsProvider
+	300, // 167: stentor.v1.PushProviders.additional_fcm:type_name -> stentor.v1.FcmProvider
+	461, // 168: stentor.v1.PushProviders.translations:type_name -> stentor.v1.PushProviders.TranslationsEntry
+	303, // 169: stentor.v1.SearchResponse.hits:type_name -> stentor.v1.SearchHit
+	467, // 170: stentor.v1.SearchHit.event:type_name -> stentor.v1.Event
+	304, // 171: stentor.v1.SearchHit.highlights:type_name -> stentor.v1.Highlight
+	304, // 172: stentor.v1.SearchHit.label_highlights:type_name -> stentor.v1.Highlight
+	308, // 173: stentor.v1.ChangeSearchRequest.languages:type_name -> stentor.v1.SearchLanguages
+	312, // 174: stentor.v1.ContentChecks.filters:type_name -> stentor.v1.WordFilter
+	314, // 175: stentor.v1.ContentChecks.hook:type_name -> stentor.v1.SendHook
+	16,  // 176: stentor.v1.WordFilter.action:type_name -> stentor.v1.FilterAction
+	312, // 177: stentor.v1.PutWordFilterRequest.filter:type_name -> stentor.v1.WordFilter
+	17,  // 178: stentor.v1.SendHook.on_failure:type_name -> stentor.v1.HookFailure
+	314, // 179: stentor.v1.SetSendHookRequest.hook:type_name -> stentor.v1.SendHook
+	18,  // 180: stentor.v1.ReportRequest.category:type_name -> stentor.v1.ReportCategory
+	18,  // 181: stentor.v1.Complaint.category:type_name -> stentor.v1.ReportCategory
+	19,  // 182: stentor.v1.Report.target:type_name -> stentor.v1.ReportTarget
+	319, // 183: stentor.v1.Report.complaints:type_name -> stentor.v1.Complaint
+	320, // 184: stentor.v1.Report.resolution:type_name -> stentor.v1.Resolution
+	20,  // 185: stentor.v1.Report.state:type_name -> stentor.v1.ReportedState
+	467, // 186: stentor.v1.Report.message:type_name -> stentor.v1.Event
+	19,  // 187: stentor.v1.ListReportsRequest.target:type_name -> stentor.v1.ReportTarget
+	18,  // 188: stentor.v1.ListReportsRequest.category:type_name -> stentor.v1.ReportCategory
+	321, // 189: stentor.v1.ListReportsResponse.reports:type_name -> stentor.v1.Report
+	321, // 190: stentor.v1.GetReportResponse.report:type_name -> stentor.v1.Report
+	467, // 191: stentor.v1.GetReportResponse.versions:type_name -> stentor.v1.Event
+	467, // 192: stentor.v1.GetReportResponse.context:type_name -> stentor.v1.Event
+	329, // 193: stentor.v1.ListAuditRecordsResponse.records:type_name -> stentor.v1.AuditRecord
+	21,  // 194: stentor.v1.CallState.mode:type_name -> stentor.v1.CallMode
+	335, // 195: stentor.v1.CallState.devices:type_name -> stentor.v1.CallDevice
+	334, // 196: stentor.v1.JoinCallResponse.call:type_name -> stentor.v1.CallState
+	339, // 197: stentor.v1.JoinCallResponse.ice_servers:type_name -> stentor.v1.IceServer
+	340, // 198: stentor.v1.JoinCallResponse.livekit:type_name -> stentor.v1.LiveKitAccess
+	334, // 199: stentor.v1.CallResponse.call:type_name -> stentor.v1.CallState
+	483, // 200: stentor.v1.CommitRequest.commit:type_name -> stentor.v1.CommitEvent
+	358, // 201: stentor.v1.ListGroupKeysResponse.users:type_name -> stentor.v1.UserKeys
+	359, // 202: stentor.v1.UserKeys.devices:type_name -> stentor.v1.DeviceKey
+	362, // 203: stentor.v1.ClaimKeyPackagesRequest.devices:type_name -> stentor.v1.DeviceKeyPackage
+	362, // 204: stentor.v1.ClaimKeyPackagesResponse.devices:type_name -> stentor.v1.DeviceKeyPackage
+	358, // 205: stentor.v1.GetKeysResponse.keys:type_name -> stentor.v1.UserKeys
+	359, // 206: stentor.v1.PublishKeysRequest.device:type_name -> stentor.v1.DeviceKey
+	373, // 207: stentor.v1.ListArchivePartsResponse.parts:type_name -> stentor.v1.ArchivePart
+	378, // 208: stentor.v1.ListExpiredCommitsResponse.commits:type_name -> stentor.v1.ExpiredCommit
+	484, // 209: stentor.v1.ReportMissingRequest.missing:type_name -> stentor.v1.SeqRange
+	384, // 210: stentor.v1.AskResendRequest.wanted:type_name -> stentor.v1.WantedEvents
+	484, // 211: stentor.v1.WantedEvents.seqs:type_name -> stentor.v1.SeqRange
+	390, // 212: stentor.v1.ListResendRequestsResponse.requests:type_name -> stentor.v1.ResendRequest
+	484, // 213: stentor.v1.ResendRequest.seqs:type_name -> stentor.v1.SeqRange
+	392, // 214: stentor.v1.PutCopiesRequest.copies:type_name -> stentor.v1.EventCopy
+	396, // 215: stentor.v1.GetCopiesResponse.batches:type_name -> stentor.v1.CopyBatch
+	384, // 216: stentor.v1.GetCopiesResponse.wanted:type_name -> stentor.v1.WantedEvents
+	484, // 217: stentor.v1.GetCopiesResponse.waiting:type_name -> stentor.v1.SeqRange
+	392, // 218: stentor.v1.CopyBatch.copies:type_name -> stentor.v1.EventCopy
+	22,  // 219: stentor.v1.Bot.scopes:type_name -> stentor.v1.BotScope
+	22,  // 220: stentor.v1.CreateBotRequest.scopes:type_name -> stentor.v1.BotScope
+	397, // 221: stentor.v1.BotWithToken.bot:type_name -> stentor.v1.Bot
+	397, // 222: stentor.v1.ListBotsResponse.bots:type_name -> stentor.v1.Bot
+	462, // 223: stentor.v1.ListBotsResponse.inboxes:type_name -> stentor.v1.ListBotsResponse.InboxesEntry
+	22,  // 224: stentor.v1.UpdateBotRequest.scopes:type_name -> stentor.v1.BotScope
+	412, // 225: stentor.v1.ListConversationBotsResponse.bots:type_name -> stentor.v1.ConversationBot
+	409, // 226: stentor.v1.ConversationBot.commands:type_name -> stentor.v1.BotCommand
+	397, // 227: stentor.v1.GetMeResponse.bot:type_name -> stentor.v1.Bot
+	409, // 228: stentor.v1.GetMeResponse.commands:type_name -> stentor.v1.BotCommand
+	408, // 229: stentor.v1.GetMeResponse.inbox:type_name -> stentor.v1.BotInbox
+	423, // 230: stentor.v1.GetUpdatesResponse.updates:type_name -> stentor.v1.BotUpdate
+	23,  // 231: stentor.v1.BotUpdate.kind:type_name -> stentor.v1.BotUpdateKind
+	479, // 232: stentor.v1.BotUpdate.conversation_kind:type_name -> stentor.v1.ConversationKind
+	467, // 233: stentor.v1.BotUpdate.event:type_name -> stentor.v1.Event
+	467, // 234: stentor.v1.BotUpdate.about:type_name -> stentor.v1.Event
+	448, // 235: stentor.v1.BotUpdate.payment:type_name -> stentor.v1.Payment
+	225, // 236: stentor.v1.BotUpdate.files:type_name -> stentor.v1.File
+	463, // 237: stentor.v1.BotUpdate.names:type_name -> stentor.v1.BotUpdate.NamesEntry
+	409, // 238: stentor.v1.SetCommandsRequest.commands:type_name -> stentor.v1.BotCommand
+	427, // 239: stentor.v1.SetBotWebhookRequest.allowed_updates:type_name -> stentor.v1.AllowedUpdates
+	441, // 240: stentor.v1.GetCardsResponse.cards:type_name -> stentor.v1.CardState
+	442, // 241: stentor.v1.CardState.tasks:type_name -> stentor.v1.TaskState
+	443, // 242: stentor.v1.CardState.attendees:type_name -> stentor.v1.Attendee
+	485, // 243: stentor.v1.CardState.own:type_name -> stentor.v1.Attendance
+	485, // 244: stentor.v1.Attendee.attendance:type_name -> stentor.v1.Attendance
+	485, // 245: stentor.v1.RespondRequest.attendance:type_name -> stentor.v1.Attendance
+	486, // 246: stentor.v1.Payment.status:type_name -> stentor.v1.PaymentStatus
+	448, // 247: stentor.v1.CheckoutResponse.payment:type_name -> stentor.v1.Payment
+	448, // 248: stentor.v1.ListPaymentsResponse.payments:type_name -> stentor.v1.Payment
+	293, // 249: stentor.v1.SetPushProvidersRequest.TranslationsEntry.value:type_name -> stentor.v1.PushTexts
+	293, // 250: stentor.v1.PushProviders.TranslationsEntry.value:type_name -> stentor.v1.PushTexts
+	408, // 251: stentor.v1.ListBotsResponse.InboxesEntry.value:type_name -> stentor.v1.BotInbox
+	487, // 252: stentor.v1.retry:extendee -> google.protobuf.MethodOptions
+	487, // 253: stentor.v1.frame:extendee -> google.protobuf.MethodOptions
+	0,   // 254: stentor.v1.retry:type_name -> stentor.v1.Retry
+	488, // 255: stentor.v1.Conversations.Create:input_type -> stentor.v1.CreateRequest
+	489, // 256: stentor.v1.Conversations.AddParticipant:input_type -> stentor.v1.ParticipantRequest
+	489, // 257: stentor.v1.Conversations.RemoveParticipant:input_type -> stentor.v1.ParticipantRequest
+	489, // 258: stentor.v1.Conversations.ChangeRole:input_type -> stentor.v1.ParticipantRequest
+	199, // 259: stentor.v1.Conversations.ChangeParticipants:input_type -> stentor.v1.ChangeParticipantsRequest
+	203, // 260: stentor.v1.Conversations.ListPublic:input_type -> stentor.v1.ListPublicRequest
+	490, // 261: stentor.v1.Conversations.Show:input_type -> stentor.v1.ShowRequest
+	491, // 262: stentor.v1.Conversations.List:input_type -> stentor.v1.ListRequest
+	183, // 263: stentor.v1.Conversations.Inbox:input_type -> stentor.v1.InboxRequest
+	188, // 264: stentor.v1.Conversations.Delete:input_type -> stentor.v1.DeleteConversationRequest
+	190, // 265: stentor.v1.Conversations.Clear:input_type -> stentor.v1.ClearRequest
+	492, // 266: stentor.v1.Conversations.ListParticipants:input_type -> stentor.v1.ListParticipantsRequest
+	493, // 267: stentor.v1.Conversations.Update:input_type -> stentor.v1.UpdateRequest
+	214, // 268: stentor.v1.Conversations.SetAvatar:input_type -> stentor.v1.SetConversationAvatarRequest
+	217, // 269: stentor.v1.Conversations.GetAvatar:input_type -> stentor.v1.GetConversationAvatarRequest
+	494, // 270: stentor.v1.Conversations.SetPermissions:input_type -> stentor.v1.SetPermissionsRequest
+	495, // 271: stentor.v1.Conversations.Restrict:input_type -> stentor.v1.RestrictRequest
+	496, // 272: stentor.v1.Conversations.ListBans:input_type -> stentor.v1.ListBansRequest
+	497, // 273: stentor.v1.Conversations.ListMutes:input_type -> stentor.v1.ListMutesRequest
+	498, // 274: stentor.v1.Conversations.CreateLink:input_type -> stentor.v1.CreateLinkRequest
+	499, // 275: stentor.v1.Conversations.ListLinks:input_type -> stentor.v1.ListLinksRequest
+	500, // 276: stentor.v1.Conversations.RevokeLink:input_type -> stentor.v1.RevokeLinkRequest
+	501, // 277: stentor.v1.Conversations.Join:input_type -> stentor.v1.JoinRequest
+	502, // 278: stentor.v1.Conversations.ListApplicants:input_type -> stentor.v1.ListApplicantsRequest
+	503, // 279: stentor.v1.Conversations.AnswerApplicant:input_type -> stentor.v1.AnswerApplicantRequest
+	171, // 280: stentor.v1.Conversations.AnswerInvitation:input_type -> stentor.v1.AnswerInvitationRequest
+	173, // 281: stentor.v1.Conversations.WithdrawInvitation:input_type -> stentor.v1.WithdrawInvitationRequest
+	175, // 282: stentor.v1.Conversations.ListInvited:input_type -> stentor.v1.ListInvitedRequest
+	178, // 283: stentor.v1.Conversations.AnswerMessageRequest:input_type -> stentor.v1.AnswerMessageRequestRequest
+	504, // 284: stentor.v1.Conversations.Explain:input_type -> stentor.v1.ExplainRequest
+	478, // 285: stentor.v1.Messages.Send:input_type -> stentor.v1.Send
+	478, // 286: stentor.v1.Messages.SendStream:input_type -> stentor.v1.Send
+	195, // 287: stentor.v1.Messages.SendBatch:input_type -> stentor.v1.SendBatchRequest
+	197, // 288: stentor.v1.Messages.DeleteBatch:input_type -> stentor.v1.DeleteBatchRequest
+	505, // 289: stentor.v1.Messages.React:input_type -> stentor.v1.ReactRequest
+	506, // 290: stentor.v1.Messages.Edit:input_type -> stentor.v1.EditRequest
+	507, // 291: stentor.v1.Messages.Delete:input_type -> stentor.v1.DeleteRequest
+	192, // 292: stentor.v1.Messages.DeleteForMe:input_type -> stentor.v1.DeleteForMeRequest
+	508, // 293: stentor.v1.Messages.Signal:input_type -> stentor.v1.Signal
+	509, // 294: stentor.v1.Messages.Pin:input_type -> stentor.v1.PinRequest
+	180, // 295: stentor.v1.Messages.ListPins:input_type -> stentor.v1.ListPinsRequest
+	510, // 296: stentor.v1.Messages.Vote:input_type -> stentor.v1.VoteRequest
+	511, // 297: stentor.v1.Messages.EndPoll:input_type -> stentor.v1.EndPollRequest
+	25,  // 298: stentor.v1.Messages.ListReactions:input_type -> stentor.v1.ListReactionsRequest
+	512, // 299: stentor.v1.Messages.Schedule:input_type -> stentor.v1.ScheduleRequest
+	513, // 300: stentor.v1.Messages.Unschedule:input_type -> stentor.v1.UnscheduleRequest
+	514, // 301: stentor.v1.Messages.ListScheduled:input_type -> stentor.v1.ListScheduledRequest
+	515, // 302: stentor.v1.Messages.History:input_type -> stentor.v1.HistoryRequest
+	516, // 303: stentor.v1.Messages.ReadThread:input_type -> stentor.v1.ReadThreadRequest
+	517, // 304: stentor.v1.Messages.CountReceipts:input_type -> stentor.v1.CountReceiptsRequest
+	518, // 305: stentor.v1.Messages.GetSendState:input_type -> stentor.v1.SendStateRequest
+	28,  // 306: stentor.v1.Messages.Subscribe:input_type -> stentor.v1.SubscribeRequest
+	519, // 307: stentor.v1.Users.MoveCursors:input_type -> stentor.v1.MoveCursors
+	186, // 308: stentor.v1.Users.CountUnread:input_type -> stentor.v1.CountUnreadRequest
+	30,  // 309: stentor.v1.Users.ListDevices:input_type -> stentor.v1.ListDevicesRequest
+	35,  // 310: stentor.v1.Users.RemoveDevice:input_type -> stentor.v1.RemoveDeviceRequest
+	219, // 311: stentor.v1.Users.SignOut:input_type -> stentor.v1.SignOutRequest
+	221, // 312: stentor.v1.Users.CreateSignInCode:input_type -> stentor.v1.CreateSignInCodeRequest
+	33,  // 313: stentor.v1.Users.CreateDevicePassword:input_type -> stentor.v1.CreateDevicePasswordRequest
+	520, // 314: stentor.v1.Users.UpdateProfile:input_type -> stentor.v1.UpdateProfileRequest
+	521, // 315: stentor.v1.Users.GetProfiles:input_type -> stentor.v1.GetProfilesRequest
+	209, // 316: stentor.v1.Users.WatchProfiles:input_type -> stentor.v1.WatchProfilesRequest
+	211, // 317: stentor.v1.Users.RenewToken:input_type -> stentor.v1.RenewTokenRequest
+	206, // 318: stentor.v1.Users.Search:input_type -> stentor.v1.SearchUsersRequest
+	213, // 319: stentor.v1.Users.SetAvatar:input_type -> stentor.v1.SetUserAvatarRequest
+	216, // 320: stentor.v1.Users.GetAvatar:input_type -> stentor.v1.GetUserAvatarRequest
+	522, // 321: stentor.v1.Users.SetView:input_type -> stentor.v1.SetViewRequest
+	161, // 322: stentor.v1.Users.RequestContact:input_type -> stentor.v1.RequestContactRequest
+	162, // 323: stentor.v1.Users.AnswerContact:input_type -> stentor.v1.AnswerContactRequest
+	163, // 324: stentor.v1.Users.RemoveContact:input_type -> stentor.v1.RemoveContactRequest
+	165, // 325: stentor.v1.Users.ListContacts:input_type -> stentor.v1.ListContactsRequest
+	168, // 326: stentor.v1.Users.ListInvitations:input_type -> stentor.v1.ListInvitationsRequest
+	523, // 327: stentor.v1.Users.Block:input_type -> stentor.v1.BlockRequest
+	524, // 328: stentor.v1.Users.ListBlocked:input_type -> stentor.v1.ListBlockedRequest
+	525, // 329: stentor.v1.Presence.Get:input_type -> stentor.v1.GetPresenceRequest
+	526, // 330: stentor.v1.Presence.Set:input_type -> stentor.v1.SetPresenceRequest
+	525, // 331: stentor.v1.Presence.Watch:input_type -> stentor.v1.GetPresenceRequest
+	37,  // 332: stentor.v1.Gateways.Locate:input_type -> stentor.v1.LocateRequest
+	223, // 333: stentor.v1.Gateways.RedeemSignInCode:input_type -> stentor.v1.RedeemSignInCodeRequest
+	116, // 334: stentor.v1.Admin.Status:input_type -> stentor.v1.StatusRequest
+	125, // 335: stentor.v1.Admin.Shards:input_type -> stentor.v1.ShardsRequest
+	123, // 336: stentor.v1.Admin.Cordon:input_type -> stentor.v1.CordonRequest
+	127, // 337: stentor.v1.Admin.TransferLeader:input_type -> stentor.v1.TransferLeaderRequest
+	129, // 338: stentor.v1.Admin.VerifyLocal:input_type -> stentor.v1.VerifyLocalRequest
+	130, // 339: stentor.v1.Admin.Scrub:input_type -> stentor.v1.ScrubRequest
+	101, // 340: stentor.v1.Admin.Upgrade:input_type -> stentor.v1.UpgradeRequest
+	104, // 341: stentor.v1.Admin.ListApps:input_type -> stentor.v1.ListAppsRequest
+	106, // 342: stentor.v1.Admin.PutApp:input_type -> stentor.v1.PutAppRequest
+	110, // 343: stentor.v1.Admin.RemoveApp:input_type -> stentor.v1.RemoveAppRequest
+	108, // 344: stentor.v1.Admin.FreezeApp:input_type -> stentor.v1.FreezeAppRequest
+	112, // 345: stentor.v1.Admin.Revoke:input_type -> stentor.v1.RevokeRequest
+	99,  // 346: stentor.v1.Admin.RotateGossipKey:input_type -> stentor.v1.RotateGossipKeyRequest
+	79,  // 347: stentor.v1.Admin.Rebalance:input_type -> stentor.v1.RebalanceRequest
+	82,  // 348: stentor.v1.Admin.MoveReplica:input_type -> stentor.v1.MoveReplicaRequest
+	84,  // 349: stentor.v1.Admin.SplitShard:input_type -> stentor.v1.SplitShardRequest
+	88,  // 350: stentor.v1.Admin.GetAutoSplit:input_type -> stentor.v1.GetAutoSplitRequest
+	89,  // 351: stentor.v1.Admin.SetAutoSplit:input_type -> stentor.v1.SetAutoSplitRequest
+	90,  // 352: stentor.v1.Admin.ChangeBroker:input_type -> stentor.v1.ChangeBrokerRequest
+	93,  // 353: stentor.v1.Admin.SetRegions:input_type -> stentor.v1.SetRegionsRequest
+	96,  // 354: stentor.v1.Admin.Rescue:input_type -> stentor.v1.RescueRequest
+	58,  // 355: stentor.v1.Admin.ReadShard:input_type -> stentor.v1.ReadShardRequest
+	65,  // 356: stentor.v1.Admin.AppendImported:input_type -> stentor.v1.AppendImportedRequest
+	61,  // 357: stentor.v1.Admin.Restore:input_type -> stentor.v1.RestoreRequest
+	67,  // 358: stentor.v1.Admin.NoteBackup:input_type -> stentor.v1.NoteBackupRequest
+	70,  // 359: stentor.v1.Admin.GetBackupState:input_type -> stentor.v1.GetBackupStateRequest
+	75,  // 360: stentor.v1.Admin.SetRestoreState:input_type -> stentor.v1.SetRestoreStateRequest
+	77,  // 361: stentor.v1.Admin.RestoreSettings:input_type -> stentor.v1.RestoreSettingsRequest
+	52,  // 362: stentor.v1.Admin.Hold:input_type -> stentor.v1.HoldRequest
+	54,  // 363: stentor.v1.Admin.Retention:input_type -> stentor.v1.RetentionRequest
+	56,  // 364: stentor.v1.Admin.EraseUser:input_type -> stentor.v1.EraseUserRequest
+	40,  // 365: stentor.v1.Admin.Preview:input_type -> stentor.v1.PreviewRequest
+	42,  // 366: stentor.v1.Admin.FindConversations:input_type -> stentor.v1.FindConversationsRequest
+	44,  // 367: stentor.v1.Admin.InspectConversation:input_type -> stentor.v1.InspectConversationRequest
+	47,  // 368: stentor.v1.Admin.InspectUser:input_type -> stentor.v1.InspectUserRequest
+	145, // 369: stentor.v1.Admin.GetSafeguards:input_type -> stentor.v1.GetSafeguardsRequest
+	146, // 370: stentor.v1.Admin.SetSafeguards:input_type -> stentor.v1.SetSafeguardsRequest
+	147, // 371: stentor.v1.Admin.SuspendUser:input_type -> stentor.v1.SuspendUserRequest
+	150, // 372: stentor.v1.Admin.ListSuspensions:input_type -> stentor.v1.ListSuspensionsRequest
+	152, // 373: stentor.v1.Admin.ListUsers:input_type -> stentor.v1.ListUsersRequest
+	322, // 374: stentor.v1.Admin.ListReports:input_type -> stentor.v1.ListReportsRequest
+	324, // 375: stentor.v1.Admin.CountReports:input_type -> stentor.v1.CountReportsRequest
+	326, // 376: stentor.v1.Admin.GetReport:input_type -> stentor.v1.GetReportRequest
+	328, // 377: stentor.v1.Admin.ResolveReport:input_type -> stentor.v1.ResolveReportRequest
+	330, // 378: stentor.v1.Admin.ListAuditRecords:input_type -> stentor.v1.ListAuditRecordsRequest
+	332, // 379: stentor.v1.Admin.SetAuditRetention:input_type -> stentor.v1.SetAuditRetentionRequest
+	155, // 380: stentor.v1.Admin.GetHold:input_type -> stentor.v1.GetHoldRequest
+	137, // 381: stentor.v1.Admin.GetAppConfig:input_type -> stentor.v1.GetAppConfigRequest
+	138, // 382: stentor.v1.Admin.SetAppConfig:input_type -> stentor.v1.SetAppConfigRequest
+	291, // 383: stentor.v1.Admin.GetPushProviders:input_type -> stentor.v1.GetPushProvidersRequest
+	292, // 384: stentor.v1.Admin.SetPushProviders:input_type -> stentor.v1.SetPushProvidersRequest
+	288, // 385: stentor.v1.Admin.GetPushDelivery:input_type -> stentor.v1.GetPushDeliveryRequest
+	289, // 386: stentor.v1.Admin.SetPushDelivery:input_type -> stentor.v1.SetPushDeliveryRequest
+	310, // 387: stentor.v1.Admin.GetContentChecks:input_type -> stentor.v1.GetContentChecksRequest
+	313, // 388: stentor.v1.Admin.PutWordFilter:input_type -> stentor.v1.PutWordFilterRequest
+	315, // 389: stentor.v1.Admin.SetSendHook:input_type -> stentor.v1.SetSendHookRequest
+	250, // 390: stentor.v1.Admin.CreateWebhook:input_type -> stentor.v1.CreateWebhookRequest
+	252, // 391: stentor.v1.Admin.ListWebhooks:input_type -> stentor.v1.ListWebhooksRequest
+	254, // 392: stentor.v1.Admin.UpdateWebhook:input_type -> stentor.v1.UpdateWebhookRequest
+	255, // 393: stentor.v1.Admin.RemoveWebhook:input_type -> stentor.v1.RemoveWebhookRequest
+	257, // 394: stentor.v1.Admin.RotateWebhookSecret:input_type -> stentor.v1.RotateWebhookSecretRequest
+	258, // 395: stentor.v1.Admin.TestWebhook:input_type -> stentor.v1.TestWebhookRequest
+	261, // 396: stentor.v1.Admin.ListDeadLetters:input_type -> stentor.v1.ListDeadLettersRequest
+	263, // 397: stentor.v1.Admin.ResolveDeadLetters:input_type -> stentor.v1.ResolveDeadLettersRequest
+	266, // 398: stentor.v1.Admin.GetKafkaSink:input_type -> stentor.v1.GetKafkaSinkRequest
+	268, // 399: stentor.v1.Admin.SetKafkaSink:input_type -> stentor.v1.SetKafkaSinkRequest
+	159, // 400: stentor.v1.Admin.GetAppUsage:input_type -> stentor.v1.GetAppUsageRequest
+	50,  // 401: stentor.v1.Admin.ListConnected:input_type -> stentor.v1.ListConnectedRequest
+	305, // 402: stentor.v1.Admin.GetSearchStatus:input_type -> stentor.v1.GetSearchStatusRequest
+	307, // 403: stentor.v1.Admin.ChangeSearch:input_type -> stentor.v1.ChangeSearchRequest
+	398, // 404: stentor.v1.Admin.CreateBot:input_type -> stentor.v1.CreateBotRequest
+	400, // 405: stentor.v1.Admin.ListBots:input_type -> stentor.v1.ListBotsRequest
+	402, // 406: stentor.v1.Admin.UpdateBot:input_type -> stentor.v1.UpdateBotRequest
+	403, // 407: stentor.v1.Admin.ReplaceBotToken:input_type -> stentor.v1.ReplaceBotTokenRequest
+	404, // 408: stentor.v1.Admin.RemoveBot:input_type -> stentor.v1.RemoveBotRequest
+	406, // 409: stentor.v1.Admin.GetBotAddress:input_type -> stentor.v1.GetBotAddressRequest
+	454, // 410: stentor.v1.Admin.SetPaymentProvider:input_type -> stentor.v1.SetPaymentProviderRequest
+	455, // 411: stentor.v1.Admin.GetPaymentProvider:input_type -> stentor.v1.GetPaymentProviderRequest
+	227, // 412: stentor.v1.Files.Get:input_type -> stentor.v1.GetFilesRequest
+	229, // 413: stentor.v1.Files.List:input_type -> stentor.v1.ListFilesRequest
+	231, // 414: stentor.v1.Files.Copy:input_type -> stentor.v1.CopyFileRequest
+	233, // 415: stentor.v1.Feed.CreateGroup:input_type -> stentor.v1.GroupTokenRequest
+	233, // 416: stentor.v1.Feed.ReplaceToken:input_type -> stentor.v1.GroupTokenRequest
+	235, // 417: stentor.v1.Feed.ListGroups:input_type -> stentor.v1.ListGroupsRequest
+	238, // 418: stentor.v1.Feed.ResetGroup:input_type -> stentor.v1.ResetGroupRequest
+	240, // 419: stentor.v1.Feed.DeleteGroup:input_type -> stentor.v1.DeleteGroupRequest
+	242, // 420: stentor.v1.Feed.Pull:input_type -> stentor.v1.PullRequest
+	244, // 421: stentor.v1.Feed.Ack:input_type -> stentor.v1.AckRequest
+	275, // 422: stentor.v1.Push.GetKey:input_type -> stentor.v1.GetPushKeyRequest
+	277, // 423: stentor.v1.Push.Register:input_type -> stentor.v1.RegisterPushRequest
+	278, // 424: stentor.v1.Push.Unregister:input_type -> stentor.v1.UnregisterPushRequest
+	279, // 425: stentor.v1.Push.GetSettings:input_type -> stentor.v1.GetPushSettingsRequest
+	280, // 426: stentor.v1.Push.SetPreferences:input_type -> stentor.v1.SetPushPreferencesRequest
+	281, // 427: stentor.v1.Push.Explain:input_type -> stentor.v1.ExplainPushRequest
+	285, // 428: stentor.v1.Push.Test:input_type -> stentor.v1.TestPushRequest
+	301, // 429: stentor.v1.Search.Messages:input_type -> stentor.v1.SearchRequest
+	317, // 430: stentor.v1.Moderation.Report:input_type -> stentor.v1.ReportRequest
+	336, // 431: stentor.v1.Calls.Start:input_type -> stentor.v1.StartCallRequest
+	337, // 432: stentor.v1.Calls.Join:input_type -> stentor.v1.JoinCallRequest
+	341, // 433: stentor.v1.Calls.Decline:input_type -> stentor.v1.DeclineCallRequest
+	342, // 434: stentor.v1.Calls.Leave:input_type -> stentor.v1.LeaveCallRequest
+	343, // 435: stentor.v1.Calls.End:input_type -> stentor.v1.EndCallRequest
+	344, // 436: stentor.v1.Calls.Renew:input_type -> stentor.v1.RenewCallRequest
+	345, // 437: stentor.v1.Calls.Get:input_type -> stentor.v1.GetCallRequest
+	347, // 438: stentor.v1.Encryption.Enable:input_type -> stentor.v1.EnableEncryptionRequest
+	348, // 439: stentor.v1.Encryption.Commit:input_type -> stentor.v1.CommitRequest
+	350, // 440: stentor.v1.Encryption.Annotate:input_type -> stentor.v1.AnnotateRequest
+	351, // 441: stentor.v1.Encryption.GetGroup:input_type -> stentor.v1.GetGroupRequest
+	353, // 442: stentor.v1.Encryption.GetWelcome:input_type -> stentor.v1.WelcomeRequest
+	353, // 443: stentor.v1.Encryption.ConfirmWelcome:input_type -> stentor.v1.WelcomeRequest
+	356, // 444: stentor.v1.Encryption.ListGroupKeys:input_type -> stentor.v1.ListGroupKeysRequest
+	360, // 445: stentor.v1.Encryption.ClaimKeyPackages:input_type -> stentor.v1.ClaimKeyPackagesRequest
+	363, // 446: stentor.v1.Encryption.GetKeys:input_type -> stentor.v1.GetKeysRequest
+	365, // 447: stentor.v1.Encryption.PublishKeys:input_type -> stentor.v1.PublishKeysRequest
+	367, // 448: stentor.v1.Encryption.ShareSecrets:input_type -> stentor.v1.ShareSecretsRequest
+	369, // 449: stentor.v1.Encryption.PutArchivePart:input_type -> stentor.v1.PutArchivePartRequest
+	371, // 450: stentor.v1.Encryption.ListArchiveParts:input_type -> stentor.v1.ListArchivePartsRequest
+	374, // 451: stentor.v1.Encryption.GetArchivePart:input_type -> stentor.v1.GetArchivePartRequest
+	376, // 452: stentor.v1.Encryption.ListExpiredCommits:input_type -> stentor.v1.ListExpiredCommitsRequest
+	379, // 453: stentor.v1.Encryption.GetDeletion:input_type -> stentor.v1.GetDeletionRequest
+	381, // 454: stentor.v1.Encryption.ReportMissing:input_type -> stentor.v1.ReportMissingRequest
+	383, // 455: stentor.v1.Encryption.AskResend:input_type -> stentor.v1.AskResendRequest
+	386, // 456: stentor.v1.Encryption.ListResendNotices:input_type -> stentor.v1.ListResendNoticesRequest
+	388, // 457: stentor.v1.Encryption.ListResendRequests:input_type -> stentor.v1.ListResendRequestsRequest
+	391, // 458: stentor.v1.Encryption.PutCopies:input_type -> stentor.v1.PutCopiesRequest
+	394, // 459: stentor.v1.Encryption.GetCopies:input_type -> stentor.v1.GetCopiesRequest
+	410, // 460: stentor.v1.Bots.ListInConversation:input_type -> stentor.v1.ListConversationBotsRequest
+	413, // 461: stentor.v1.Bots.PressButton:input_type -> stentor.v1.PressButtonRequest
+	414, // 462: stentor.v1.Bots.Invoke:input_type -> stentor.v1.InvokeRequest
+	416, // 463: stentor.v1.Bots.LaunchMiniApp:input_type -> stentor.v1.LaunchMiniAppRequest
+	418, // 464: stentor.v1.Bots.SendMiniAppResult:input_type -> stentor.v1.MiniAppResultRequest
+	419, // 465: stentor.v1.Bots.GetMe:input_type -> stentor.v1.GetMeRequest
+	421, // 466: stentor.v1.Bots.GetUpdates:input_type -> stentor.v1.GetUpdatesRequest
+	424, // 467: stentor.v1.Bots.SetCommands:input_type -> stentor.v1.SetCommandsRequest
+	426, // 468: stentor.v1.Bots.SetWebhook:input_type -> stentor.v1.SetBotWebhookRequest
+	429, // 469: stentor.v1.Bots.Answer:input_type -> stentor.v1.BotAnswerRequest
+	431, // 470: stentor.v1.Bots.StreamText:input_type -> stentor.v1.StreamTextRequest
+	433, // 471: stentor.v1.Bots.AppendText:input_type -> stentor.v1.AppendTextRequest
+	435, // 472: stentor.v1.Bots.GetText:input_type -> stentor.v1.GetTextRequest
+	437, // 473: stentor.v1.Bots.ResolveNumber:input_type -> stentor.v1.ResolveNumberRequest
+	439, // 474: stentor.v1.Cards.Get:input_type -> stentor.v1.GetCardsRequest
+	444, // 475: stentor.v1.Cards.ChangeTask:input_type -> stentor.v1.ChangeTaskRequest
+	445, // 476: stentor.v1.Cards.Respond:input_type -> stentor.v1.RespondRequest
+	446, // 477: stentor.v1.Cards.GetCalendarFile:input_type -> stentor.v1.GetCalendarFileRequest
+	449, // 478: stentor.v1.Payments.Checkout:input_type -> stentor.v1.CheckoutRequest
+	451, // 479: stentor.v1.Payments.Confirm:input_type -> stentor.v1.ConfirmCheckoutRequest
+	452, // 480: stentor.v1.Payments.List:input_type -> stentor.v1.ListPaymentsRequest
+	527, // 481: stentor.v1.Conversations.Create:output_type -> stentor.v1.CreateResponse
+	528, // 482: stentor.v1.Conversations.AddParticipant:output_type -> stentor.v1.ParticipantResponse
+	528, // 483: stentor.v1.Conversations.RemoveParticipant:output_type -> stentor.v1.ParticipantResponse
+	528, // 484: stentor.v1.Conversations.ChangeRole:output_type -> stentor.v1.ParticipantResponse
+	201, // 485: stentor.v1.Conversations.ChangeParticipants:output_type -> stentor.v1.BatchResponse
+	204, // 486: stentor.v1.Conversations.ListPublic:output_type -> stentor.v1.ListPublicResponse
+	474, // 487: stentor.v1.Conversations.Show:output_type -> stentor.v1.Conversation
+	529, // 488: stentor.v1.Conversations.List:output_type -> stentor.v1.ListResponse
+	184, // 489: stentor.v1.Conversations.Inbox:output_type -> stentor.v1.InboxResponse
+	189, // 490: stentor.v1.Conversations.Delete:output_type -> stentor.v1.DeleteConversationResponse
+	191, // 491: stentor.v1.Conversations.Clear:output_type -> stentor.v1.ClearResponse
+	530, // 492: stentor.v1.Conversations.ListParticipants:output_type -> stentor.v1.ListParticipantsResponse
+	531, // 493: stentor.v1.Conversations.Update:output_type -> stentor.v1.UpdateResponse
+	215, // 494: stentor.v1.Conversations.SetAvatar:output_type -> stentor.v1.SetAvatarResponse
+	218, // 495: stentor.v1.Conversations.GetAvatar:output_type -> stentor.v1.Avatar
+	531, // 496: stentor.v1.Conversations.SetPermissions:output_type -> stentor.v1.UpdateResponse
+	531, // 497: stentor.v1.Conversations.Restrict:output_type -> stentor.v1.UpdateResponse
+	532, // 498: stentor.v1.Conversations.ListBans:output_type -> stentor.v1.ListBansResponse
+	533, // 499: stentor.v1.Conversations.ListMutes:output_type -> stentor.v1.ListMutesResponse
+	534, // 500: stentor.v1.Conversations.CreateLink:output_type -> stentor.v1.CreateLinkResponse
+	535, // 501: stentor.v1.Conversations.ListLinks:output_type -> stentor.v1.ListLinksResponse
+	531, // 502: stentor.v1.Conversations.RevokeLink:output_type -> stentor.v1.UpdateResponse
+	536, // 503: stentor.v1.Conversations.Join:output_type -> stentor.v1.JoinResponse
+	537, // 504: stentor.v1.Conversations.ListApplicants:output_type -> stentor.v1.ListApplicantsResponse
+	531, // 505: stentor.v1.Conversations.AnswerApplicant:output_type -> stentor.v1.UpdateResponse
+	172, // 506: stentor.v1.Conversations.AnswerInvitation:output_type -> stentor.v1.AnswerInvitationResponse
+	174, // 507: stentor.v1.Conversations.WithdrawInvitation:output_type -> stentor.v1.WithdrawInvitationResponse
+	176, // 508: stentor.v1.Conversations.ListInvited:output_type -> stentor.v1.ListInvitedResponse
+	179, // 509: stentor.v1.Conversations.AnswerMessageRequest:output_type -> stentor.v1.AnswerMessageRequestResponse
+	538, // 510: stentor.v1.Conversations.Explain:output_type -> stentor.v1.ExplainResponse
+	464, // 511: stentor.v1.Messages.Send:output_type -> stentor.v1.Sent
+	24,  // 512: stentor.v1.Messages.SendStream:output_type -> stentor.v1.SendAnswer
+	201, // 513: stentor.v1.Messages.SendBatch:output_type -> stentor.v1.BatchResponse
+	201, // 514: stentor.v1.Messages.DeleteBatch:output_type -> stentor.v1.BatchResponse
+	539, // 515: stentor.v1.Messages.React:output_type -> stentor.v1.RelateResponse
+	539, // 516: stentor.v1.Messages.Edit:output_type -> stentor.v1.RelateResponse
+	539, // 517: stentor.v1.Messages.Delete:output_type -> stentor.v1.RelateResponse
+	193, // 518: stentor.v1.Messages.DeleteForMe:output_type -> stentor.v1.DeleteForMeResponse
+	194, // 519: stentor.v1.Messages.Signal:output_type -> stentor.v1.SignalResponse
+	539, // 520: stentor.v1.Messages.Pin:output_type -> stentor.v1.RelateResponse
+	181, // 521: stentor.v1.Messages.ListPins:output_type -> stentor.v1.ListPinsResponse
+	539, // 522: stentor.v1.Messages.Vote:output_type -> stentor.v1.RelateResponse
+	539, // 523: stentor.v1.Messages.EndPoll:output_type -> stentor.v1.RelateResponse
+	26,  // 524: stentor.v1.Messages.ListReactions:output_type -> stentor.v1.ListReactionsResponse
+	540, // 525: stentor.v1.Messages.Schedule:output_type -> stentor.v1.ScheduleResponse
+	541, // 526: stentor.v1.Messages.Unschedule:output_type -> stentor.v1.UnscheduleResponse
+	542, // 527: stentor.v1.Messages.ListScheduled:output_type -> stentor.v1.ListScheduledResponse
+	543, // 528: stentor.v1.Messages.History:output_type -> stentor.v1.HistoryResponse
+	544, // 529: stentor.v1.Messages.ReadThread:output_type -> stentor.v1.ReadThreadResponse
+	545, // 530: stentor.v1.Messages.CountReceipts:output_type -> stentor.v1.CountReceiptsResponse
+	546, // 531: stentor.v1.Messages.GetSendState:output_type -> stentor.v1.SendStateResponse
+	29,  // 532: stentor.v1.Messages.Subscribe:output_type -> stentor.v1.SubscribeResponse
+	547, // 533: stentor.v1.Users.MoveCursors:output_type -> stentor.v1.CursorsMoved
+	187, // 534: stentor.v1.Users.CountUnread:output_type -> stentor.v1.UnreadTotal
+	31,  // 535: stentor.v1.Users.ListDevices:output_type -> stentor.v1.ListDevicesResponse
+	36,  // 536: stentor.v1.Users.RemoveDevice:output_type -> stentor.v1.RemoveDeviceResponse
+	220, // 537: stentor.v1.Users.SignOut:output_type -> stentor.v1.SignOutResponse
+	222, // 538: stentor.v1.Users.CreateSignInCode:output_type -> stentor.v1.CreateSignInCodeResponse
+	34,  // 539: stentor.v1.Users.CreateDevicePassword:output_type -> stentor.v1.CreateDevicePasswordResponse
+	548, // 540: stentor.v1.Users.UpdateProfile:output_type -> stentor.v1.UpdateProfileResponse
+	549, // 541: stentor.v1.Users.GetProfiles:output_type -> stentor.v1.GetProfilesResponse
+	210, // 542: stentor.v1.Users.WatchProfiles:output_type -> stentor.v1.WatchProfilesResponse
+	212, // 543: stentor.v1.Users.RenewToken:output_type -> stentor.v1.RenewTokenResponse
+	207, // 544: stentor.v1.Users.Search:output_type -> stentor.v1.SearchUsersResponse
+	215, // 545: stentor.v1.Users.SetAvatar:output_type -> stentor.v1.SetAvatarResponse
+	218, // 546: stentor.v1.Users.GetAvatar:output_type -> stentor.v1.Avatar
+	550, // 547: stentor.v1.Users.SetView:output_type -> stentor.v1.SetViewResponse
+	164, // 548: stentor.v1.Users.RequestContact:output_type -> stentor.v1.ContactResponse
+	164, // 549: stentor.v1.Users.AnswerContact:output_type -> stentor.v1.ContactResponse
+	164, // 550: stentor.v1.Users.RemoveContact:output_type -> stentor.v1.ContactResponse
+	166, // 551: stentor.v1.Users.ListContacts:output_type -> stentor.v1.ListContactsResponse
+	169, // 552: stentor.v1.Users.ListInvitations:output_type -> stentor.v1.ListInvitationsResponse
+	551, // 553: stentor.v1.Users.Block:output_type -> stentor.v1.BlockResponse
+	552, // 554: stentor.v1.Users.ListBlocked:output_type -> stentor.v1.ListBlockedResponse
+	553, // 555: stentor.v1.Presence.Get:output_type -> stentor.v1.GetPresenceResponse
+	554, // 556: stentor.v1.Presence.Set:output_type -> stentor.v1.SetPresenceResponse
+	553, // 557: stentor.v1.Presence.Watch:output_type -> stentor.v1.GetPresenceResponse
+	38,  // 558: stentor.v1.Gateways.Locate:output_type -> stentor.v1.LocateResponse
+	224, // 559: stentor.v1.Gateways.RedeemSignInCode:output_type -> stentor.v1.RedeemSignInCodeResponse
+	121, // 560: stentor.v1.Admin.Status:output_type -> stentor.v1.StatusResponse
+	126, // 561: stentor.v1.Admin.Shards:output_type -> stentor.v1.ShardsResponse
+	124, // 562: stentor.v1.Admin.Cordon:output_type -> stentor.v1.CordonResponse
+	128, // 563: stentor.v1.Admin.TransferLeader:output_type -> stentor.v1.TransferLeaderResponse
+	136, // 564: stentor.v1.Admin.VerifyLocal:output_type -> stentor.v1.VerifyLocalResponse
+	131, // 565: stentor.v1.Admin.Scrub:output_type -> stentor.v1.ScrubResponse
+	102, // 566: stentor.v1.Admin.Upgrade:output_type -> stentor.v1.UpgradeResponse
+	105, // 567: stentor.v1.Admin.ListApps:output_type -> stentor.v1.ListAppsResponse
+	107, // 568: stentor.v1.Admin.PutApp:output_type -> stentor.v1.PutAppResponse
+	111, // 569: stentor.v1.Admin.RemoveApp:output_type -> stentor.v1.RemoveAppResponse
+	109, // 570: stentor.v1.Admin.FreezeApp:output_type -> stentor.v1.FreezeAppResponse
+	113, // 571: stentor.v1.Admin.Revoke:output_type -> stentor.v1.RevokeResponse
+	100, // 572: stentor.v1.Admin.RotateGossipKey:output_type -> stentor.v1.RotateGossipKeyResponse
+	80,  // 573: stentor.v1.Admin.Rebalance:output_type -> stentor.v1.RebalanceResponse
+	83,  // 574: stentor.v1.Admin.MoveReplica:output_type -> stentor.v1.MoveReplicaResponse
+	85,  // 575: stentor.v1.Admin.SplitShard:output_type -> stentor.v1.SplitShardResponse
+	87,  // 576: stentor.v1.Admin.GetAutoSplit:output_type -> stentor.v1.AutoSplit
+	87,  // 577: stentor.v1.Admin.SetAutoSplit:output_type -> stentor.v1.AutoSplit
+	91,  // 578: stentor.v1.Admin.ChangeBroker:output_type -> stentor.v1.ChangeBrokerResponse
+	95,  // 579: stentor.v1.Admin.SetRegions:output_type -> stentor.v1.SetRegionsResponse
+	97,  // 580: stentor.v1.Admin.Rescue:output_type -> stentor.v1.RescueResponse
+	59,  // 581: stentor.v1.Admin.ReadShard:output_type -> stentor.v1.ReadShardResponse
+	66,  // 582: stentor.v1.Admin.AppendImported:output_type -> stentor.v1.AppendImportedResponse
+	64,  // 583: stentor.v1.Admin.Restore:output_type -> stentor.v1.RestoreResponse
+	68,  // 584: stentor.v1.Admin.NoteBackup:output_type -> stentor.v1.NoteBackupResponse
+	71,  // 585: stentor.v1.Admin.GetBackupState:output_type -> stentor.v1.GetBackupStateResponse
+	76,  // 586: stentor.v1.Admin.SetRestoreState:output_type -> stentor.v1.SetRestoreStateResponse
+	78,  // 587: stentor.v1.Admin.RestoreSettings:output_type -> stentor.v1.RestoreSettingsResponse
+	53,  // 588: stentor.v1.Admin.Hold:output_type -> stentor.v1.HoldResponse
+	55,  // 589: stentor.v1.Admin.Retention:output_type -> stentor.v1.RetentionResponse
+	57,  // 590: stentor.v1.Admin.EraseUser:output_type -> stentor.v1.EraseUserResponse
+	41,  // 591: stentor.v1.Admin.Preview:output_type -> stentor.v1.PreviewResponse
+	43,  // 592: stentor.v1.Admin.FindConversations:output_type -> stentor.v1.FindConversationsResponse
+	45,  // 593: stentor.v1.Admin.InspectConversation:output_type -> stentor.v1.InspectConversationResponse
+	48,  // 594: stentor.v1.Admin.InspectUser:output_type -> stentor.v1.InspectUserResponse
+	144, // 595: stentor.v1.Admin.GetSafeguards:output_type -> stentor.v1.Safeguards
+	144, // 596: stentor.v1.Admin.SetSafeguards:output_type -> stentor.v1.Safeguards
+	148, // 597: stentor.v1.Admin.SuspendUser:output_type -> stentor.v1.SuspendUserResponse
+	151, // 598: stentor.v1.Admin.ListSuspensions:output_type -> stentor.v1.ListSuspensionsResponse
+	153, // 599: stentor.v1.Admin.ListUsers:output_type -> stentor.v1.ListUsersResponse
+	323, // 600: stentor.v1.Admin.ListReports:output_type -> stentor.v1.ListReportsResponse
+	325, // 601: stentor.v1.Admin.CountReports:output_type -> stentor.v1.CountReportsResponse
+	327, // 602: stentor.v1.Admin.GetReport:output_type -> stentor.v1.GetReportResponse
+	321, // 603: stentor.v1.Admin.ResolveReport:output_type -> stentor.v1.Report
+	331, // 604: stentor.v1.Admin.ListAuditRecords:output_type -> stentor.v1.ListAuditRecordsResponse
+	333, // 605: stentor.v1.Admin.SetAuditRetention:output_type -> stentor.v1.SetAuditRetentionResponse
+	156, // 606: stentor.v1.Admin.GetHold:output_type -> stentor.v1.GetHoldResponse
+	139, // 607: stentor.v1.Admin.GetAppConfig:output_type -> stentor.v1.AppConfig
+	139, // 608: stentor.v1.Admin.SetAppConfig:output_type -> stentor.v1.AppConfig
+	297, // 609: stentor.v1.Admin.GetPushProviders:output_type -> stentor.v1.PushProviders
+	297, // 610: stentor.v1.Admin.SetPushProviders:output_type -> stentor.v1.PushProviders
+	290, // 611: stentor.v1.Admin.GetPushDelivery:output_type -> stentor.v1.PushDelivery
+	290, // 612: stentor.v1.Admin.SetPushDelivery:output_type -> stentor.v1.PushDelivery
+	311, // 613: stentor.v1.Admin.GetContentChecks:output_type -> stentor.v1.ContentChecks
+	311, // 614: stentor.v1.Admin.PutWordFilter:output_type -> stentor.v1.ContentChecks
+	316, // 615: stentor.v1.Admin.SetSendHook:output_type -> stentor.v1.SetSendHookResponse
+	251, // 616: stentor.v1.Admin.CreateWebhook:output_type -> stentor.v1.WebhookWithSecret
+	253, // 617: stentor.v1.Admin.ListWebhooks:output_type -> stentor.v1.ListWebhooksResponse
+	248, // 618: stentor.v1.Admin.UpdateWebhook:output_type -> stentor.v1.Webhook
+	256, // 619: stentor.v1.Admin.RemoveWebhook:output_type -> stentor.v1.RemoveWebhookResponse
+	251, // 620: stentor.v1.Admin.RotateWebhookSecret:output_type -> stentor.v1.WebhookWithSecret
+	259, // 621: stentor.v1.Admin.TestWebhook:output_type -> stentor.v1.TestWebhookResponse
+	262, // 622: stentor.v1.Admin.ListDeadLetters:output_type -> stentor.v1.ListDeadLettersResponse
+	264, // 623: stentor.v1.Admin.ResolveDeadLetters:output_type -> stentor.v1.ResolveDeadLettersResponse
+	267, // 624: stentor.v1.Admin.GetKafkaSink:output_type -> stentor.v1.GetKafkaSinkResponse
+	269, // 625: stentor.v1.Admin.SetKafkaSink:output_type -> stentor.v1.SetKafkaSinkResponse
+	160, // 626: stentor.v1.Admin.GetAppUsage:output_type -> stentor.v1.AppUsage
+	51,  // 627: stentor.v1.Admin.ListConnected:output_type -> stentor.v1.ListConnectedResponse
+	306, // 628: stentor.v1.Admin.GetSearchStatus:output_type -> stentor.v1.SearchStatus
+	309, // 629: stentor.v1.Admin.ChangeSearch:output_type -> stentor.v1.ChangeSearchResponse
+	399, // 630: stentor.v1.Admin.CreateBot:output_type -> stentor.v1.BotWithToken
+	401, // 631: stentor.v1.Admin.ListBots:output_type -> stentor.v1.ListBotsResponse
+	397, // 632: stentor.v1.Admin.UpdateBot:output_type -> stentor.v1.Bot
+	399, // 633: stentor.v1.Admin.ReplaceBotToken:output_type -> stentor.v1.BotWithToken
+	405, // 634: stentor.v1.Admin.RemoveBot:output_type -> stentor.v1.RemoveBotResponse
+	407, // 635: stentor.v1.Admin.GetBotAddress:output_type -> stentor.v1.BotAddress
+	456, // 636: stentor.v1.Admin.SetPaymentProvider:output_type -> stentor.v1.PaymentProvider
+	456, // 637: stentor.v1.Admin.GetPaymentProvider:output_type -> stentor.v1.PaymentProvider
+	228, // 638: stentor.v1.Files.Get:output_type -> stentor.v1.GetFilesResponse
+	230, // 639: stentor.v1.Files.List:output_type -> stentor.v1.ListFilesResponse
+	225, // 640: stentor.v1.Files.Copy:output_type -> stentor.v1.File
+	234, // 641: stentor.v1.Feed.CreateGroup:output_type -> stentor.v1.GroupTokenResponse
+	234, // 642: stentor.v1.Feed.ReplaceToken:output_type -> stentor.v1.GroupTokenResponse
+	236, // 643: stentor.v1.Feed.ListGroups:output_type -> stentor.v1.ListGroupsResponse
+	239, // 644: stentor.v1.Feed.ResetGroup:output_type -> stentor.v1.ResetGroupResponse
+	241, // 645: stentor.v1.Feed.DeleteGroup:output_type -> stentor.v1.DeleteGroupResponse
+	243, // 646: stentor.v1.Feed.Pull:output_type -> stentor.v1.PullResponse
+	245, // 647: stentor.v1.Feed.Ack:output_type -> stentor.v1.AckResponse
+	276, // 648: stentor.v1.Push.GetKey:output_type -> stentor.v1.GetPushKeyResponse
+	273, // 649: stentor.v1.Push.Register:output_type -> stentor.v1.PushSettings
+	273, // 650: stentor.v1.Push.Unregister:output_type -> stentor.v1.PushSettings
+	273, // 651: stentor.v1.Push.GetSettings:output_type -> stentor.v1.PushSettings
+	273, // 652: stentor.v1.Push.SetPreferences:output_type -> stentor.v1.PushSettings
+	282, // 653: stentor.v1.Push.Explain:output_type -> stentor.v1.ExplainPushResponse
+	286, // 654: stentor.v1.Push.Test:output_type -> stentor.v1.TestPushResponse
+	302, // 655: stentor.v1.Search.Messages:output_type -> stentor.v1.SearchResponse
+	318, // 656: stentor.v1.Moderation.Report:output_type -> stentor.v1.ReportResponse
+	338, // 657: stentor.v1.Calls.Start:output_type -> stentor.v1.JoinCallResponse
+	338, // 658: stentor.v1.Calls.Join:output_type -> stentor.v1.JoinCallResponse
+	346, // 659: stentor.v1.Calls.Decline:output_type -> stentor.v1.CallResponse
+	346, // 660: stentor.v1.Calls.Leave:output_type -> stentor.v1.CallResponse
+	346, // 661: stentor.v1.Calls.End:output_type -> stentor.v1.CallResponse
+	338, // 662: stentor.v1.Calls.Renew:output_type -> stentor.v1.JoinCallResponse
+	346, // 663: stentor.v1.Calls.Get:output_type -> stentor.v1.CallResponse
+	531, // 664: stentor.v1.Encryption.Enable:output_type -> stentor.v1.UpdateResponse
+	349, // 665: stentor.v1.Encryption.Commit:output_type -> stentor.v1.CommitResponse
+	539, // 666: stentor.v1.Encryption.Annotate:output_type -> stentor.v1.RelateResponse
+	352, // 667: stentor.v1.Encryption.GetGroup:output_type -> stentor.v1.GetGroupResponse
+	354, // 668: stentor.v1.Encryption.GetWelcome:output_type -> stentor.v1.GetWelcomeResponse
+	355, // 669: stentor.v1.Encryption.ConfirmWelcome:output_type -> stentor.v1.ConfirmWelcomeResponse
+	357, // 670: stentor.v1.Encryption.ListGroupKeys:output_type -> stentor.v1.ListGroupKeysResponse
+	361, // 671: stentor.v1.Encryption.ClaimKeyPackages:output_type -> stentor.v1.ClaimKeyPackagesResponse
+	364, // 672: stentor.v1.Encryption.GetKeys:output_type -> stentor.v1.GetKeysResponse
+	366, // 673: stentor.v1.Encryption.PublishKeys:output_type -> stentor.v1.PublishKeysResponse
+	368, // 674: stentor.v1.Encryption.ShareSecrets:output_type -> stentor.v1.ShareSecretsResponse
+	370, // 675: stentor.v1.Encryption.PutArchivePart:output_type -> stentor.v1.PutArchivePartResponse
+	372, // 676: stentor.v1.Encryption.ListArchiveParts:output_type -> stentor.v1.ListArchivePartsResponse
+	375, // 677: stentor.v1.Encryption.GetArchivePart:output_type -> stentor.v1.GetArchivePartResponse
+	377, // 678: stentor.v1.Encryption.ListExpiredCommits:output_type -> stentor.v1.ListExpiredCommitsResponse
+	380, // 679: stentor.v1.Encryption.GetDeletion:output_type -> stentor.v1.GetDeletionResponse
+	382, // 680: stentor.v1.Encryption.ReportMissing:output_type -> stentor.v1.ReportMissingResponse
+	385, // 681: stentor.v1.Encryption.AskResend:output_type -> stentor.v1.AskResendResponse
+	387, // 682: stentor.v1.Encryption.ListResendNotices:output_type -> stentor.v1.ListResendNoticesResponse
+	389, // 683: stentor.v1.Encryption.ListResendRequests:output_type -> stentor.v1.ListResendRequestsResponse
+	393, // 684: stentor.v1.Encryption.PutCopies:output_type -> stentor.v1.PutCopiesResponse
+	395, // 685: stentor.v1.Encryption.GetCopies:output_type -> stentor.v1.GetCopiesResponse
+	411, // 686: stentor.v1.Bots.ListInConversation:output_type -> stentor.v1.ListConversationBotsResponse
+	415, // 687: stentor.v1.Bots.PressButton:output_type -> stentor.v1.QueuedUpdate
+	415, // 688: stentor.v1.Bots.Invoke:output_type -> stentor.v1.QueuedUpdate
+	417, // 689: stentor.v1.Bots.LaunchMiniApp:output_type -> stentor.v1.LaunchMiniAppResponse
+	415, // 690: stentor.v1.Bots.SendMiniAppResult:output_type -> stentor.v1.QueuedUpdate
+	420, // 691: stentor.v1.Bots.GetMe:output_type -> stentor.v1.GetMeResponse
+	422, // 692: stentor.v1.Bots.GetUpdates:output_type -> stentor.v1.GetUpdatesResponse
+	425, // 693: stentor.v1.Bots.SetCommands:output_type -> stentor.v1.SetCommandsResponse
+	428, // 694: stentor.v1.Bots.SetWebhook:output_type -> stentor.v1.SetBotWebhookResponse
+	430, // 695: stentor.v1.Bots.Answer:output_type -> stentor.v1.BotAnswerResponse
+	432, // 696: stentor.v1.Bots.StreamText:output_type -> stentor.v1.StreamTextResponse
+	434, // 697: stentor.v1.Bots.AppendText:output_type -> stentor.v1.AppendTextResponse
+	436, // 698: stentor.v1.Bots.GetText:output_type -> stentor.v1.GetTextResponse
+	438, // 699: stentor.v1.Bots.ResolveNumber:output_type -> stentor.v1.ResolveNumberResponse
+	440, // 700: stentor.v1.Cards.Get:output_type -> stentor.v1.GetCardsResponse
+	539, // 701: stentor.v1.Cards.ChangeTask:output_type -> stentor.v1.RelateResponse
+	539, // 702: stentor.v1.Cards.Respond:output_type -> stentor.v1.RelateResponse
+	447, // 703: stentor.v1.Cards.GetCalendarFile:output_type -> stentor.v1.CalendarFile
+	450, // 704: stentor.v1.Payments.Checkout:output_type -> stentor.v1.CheckoutResponse
+	448, // 705: stentor.v1.Payments.Confirm:output_type -> stentor.v1.Payment
+	453, // 706: stentor.v1.Payments.List:output_type -> stentor.v1.ListPaymentsResponse
+	481, // [481:707] is the sub-list for method output_type
+	255, // [255:481] is the sub-list for method input_type
+	254, // [254:255] is the sub-list for extension type_name
+	252, // [252:254] is the sub-list for extension extendee
+	0,   // [0:252] is the sub-list for field type_name
 }
 
 func init() { file_stentor_v1_api_proto_init() }
@@ -31494,24 +31900,24 @@ func file_stentor_v1_api_proto_init() {
 	file_stentor_v1_api_proto_msgTypes[118].OneofWrappers = []any{}
 	file_stentor_v1_api_proto_msgTypes[122].OneofWrappers = []any{}
 	file_stentor_v1_api_proto_msgTypes[159].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[221].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[228].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[231].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[245].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[261].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[223].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[230].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[233].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[247].OneofWrappers = []any{}
 	file_stentor_v1_api_proto_msgTypes[263].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[270].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[281].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[322].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[376].OneofWrappers = []any{}
-	file_stentor_v1_api_proto_msgTypes[414].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[265].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[272].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[283].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[324].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[378].OneofWrappers = []any{}
+	file_stentor_v1_api_proto_msgTypes[420].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_stentor_v1_api_proto_rawDesc), len(file_stentor_v1_api_proto_rawDesc)),
 			NumEnums:      24,
-			NumMessages:   433,
+			NumMessages:   440,
 			NumExtensions: 2,
 			NumServices:   16,
 		},

@@ -260,12 +260,17 @@ func (x *Cursor) GetSeq() uint64 {
 
 // Sent once per connection, after Welcome. The gateway then streams each listed conversation from its cursor.
 type Resume struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Delivered     []*Cursor              `protobuf:"bytes,1,rep,name=delivered,proto3" json:"delivered,omitempty"`
-	OnlyListed    bool                   `protobuf:"varint,2,opt,name=only_listed,json=onlyListed,proto3" json:"only_listed,omitempty"`         // false: also stream the user's other conversations, from the server's stored cursors
-	UserSeq       uint64                 `protobuf:"varint,3,opt,name=user_seq,json=userSeq,proto3" json:"user_seq,omitempty"`                  // position in the user's own stream (mailbox and membership)
-	CreditBytes   uint64                 `protobuf:"varint,4,opt,name=credit_bytes,json=creditBytes,proto3" json:"credit_bytes,omitempty"`      // event bytes the gateway may send before the first Credit; 0: the default
-	WithContacts  bool                   `protobuf:"varint,130,opt,name=with_contacts,json=withContacts,proto3" json:"with_contacts,omitempty"` // also send ContactsChanged; has no effect with `only_listed`
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Delivered    []*Cursor              `protobuf:"bytes,1,rep,name=delivered,proto3" json:"delivered,omitempty"`
+	OnlyListed   bool                   `protobuf:"varint,2,opt,name=only_listed,json=onlyListed,proto3" json:"only_listed,omitempty"`         // false: also stream the user's other conversations, from the server's stored cursors
+	UserSeq      uint64                 `protobuf:"varint,3,opt,name=user_seq,json=userSeq,proto3" json:"user_seq,omitempty"`                  // position in the user's own stream (mailbox and membership)
+	CreditBytes  uint64                 `protobuf:"varint,4,opt,name=credit_bytes,json=creditBytes,proto3" json:"credit_bytes,omitempty"`      // event bytes the gateway may send before the first Credit; 0: the default
+	WithContacts bool                   `protobuf:"varint,130,opt,name=with_contacts,json=withContacts,proto3" json:"with_contacts,omitempty"` // also send ContactsChanged; has no effect with `only_listed`
+	// A conversation that is not in `delivered`, and in which the server has no cursor of the device, starts at its head. A
+	// conversation that the user joins later starts as usual. ConversationState.after_seq tells where a stream has started.
+	SkipHistory bool `protobuf:"varint,730,opt,name=skip_history,json=skipHistory,proto3" json:"skip_history,omitempty"`
+	// A stream of this resume that is more than so many events behind starts at its head.
+	MaxBacklog    *uint64 `protobuf:"varint,731,opt,name=max_backlog,json=maxBacklog,proto3,oneof" json:"max_backlog,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -333,6 +338,20 @@ func (x *Resume) GetWithContacts() bool {
 		return x.WithContacts
 	}
 	return false
+}
+
+func (x *Resume) GetSkipHistory() bool {
+	if x != nil {
+		return x.SkipHistory
+	}
+	return false
+}
+
+func (x *Resume) GetMaxBacklog() uint64 {
+	if x != nil && x.MaxBacklog != nil {
+		return *x.MaxBacklog
+	}
+	return 0
 }
 
 type Subscribe struct {
@@ -2266,11 +2285,18 @@ type HistoryRequest struct {
 	Held         bool                   `protobuf:"varint,8,opt,name=held,proto3" json:"held,omitempty"`                                       // return deleted content that a legal hold preserves; needs an admin token
 	Thread       uint64                 `protobuf:"varint,9,opt,name=thread,proto3" json:"thread,omitempty"`                                   // return only replies to this event (UNKNOWN_EVENT), at most 100; their seqs have gaps
 	// The next three cannot be combined with `thread`, and the last two not with each other or with a bound (MALFORMED).
-	MessagesOnly  bool     `protobuf:"varint,170,opt,name=messages_only,json=messagesOnly,proto3" json:"messages_only,omitempty"` // leave out other events and hidden ranges; a page can be empty although `more` is set
-	AroundMs      *uint64  `protobuf:"varint,171,opt,name=around_ms,json=aroundMs,proto3,oneof" json:"around_ms,omitempty"`       // return `limit` items (0: 100), half of them from this time on
-	Seqs          []uint64 `protobuf:"varint,172,rep,packed,name=seqs,proto3" json:"seqs,omitempty"`                              // return these events, at most 100; those that are not visible are left out
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	MessagesOnly bool     `protobuf:"varint,170,opt,name=messages_only,json=messagesOnly,proto3" json:"messages_only,omitempty"` // leave out other events and hidden ranges; a page can be empty although `more` is set
+	AroundMs     *uint64  `protobuf:"varint,171,opt,name=around_ms,json=aroundMs,proto3,oneof" json:"around_ms,omitempty"`       // return `limit` items (0: 100), half of them from this time on
+	Seqs         []uint64 `protobuf:"varint,172,rep,packed,name=seqs,proto3" json:"seqs,omitempty"`                              // return these events, at most 100; those that are not visible are left out
+	// `limit` counts only messages and actions. Events that only change an earlier message (reactions, edits, deletions, pins,
+	// votes and cards) become hidden ranges, since that message and `related` have their effect. Other events stay, up to
+	// `limit` more. Cannot be combined with `thread`, `messages_only`, `around_ms` or `seqs` (MALFORMED).
+	// A broker of 0.3.0 ignores this and the next field, and returns an ordinary page.
+	Folded bool `protobuf:"varint,730,opt,name=folded,proto3" json:"folded,omitempty"`
+	// With `folded` or `messages_only` (MALFORMED): replies that stay in their thread are treated as such events too.
+	WithoutThreadReplies bool `protobuf:"varint,731,opt,name=without_thread_replies,json=withoutThreadReplies,proto3" json:"without_thread_replies,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *HistoryRequest) Reset() {
@@ -2392,6 +2418,20 @@ func (x *HistoryRequest) GetSeqs() []uint64 {
 		return x.Seqs
 	}
 	return nil
+}
+
+func (x *HistoryRequest) GetFolded() bool {
+	if x != nil {
+		return x.Folded
+	}
+	return false
+}
+
+func (x *HistoryRequest) GetWithoutThreadReplies() bool {
+	if x != nil {
+		return x.WithoutThreadReplies
+	}
+	return false
 }
 
 // Refused with ALREADY_EXISTS if the id is in use. Either user can repeat the creation of a direct conversation.
@@ -4074,6 +4114,7 @@ type ListRequest struct {
 	Limit         uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
 	Archived      *bool                  `protobuf:"varint,3,opt,name=archived,proto3,oneof" json:"archived,omitempty"`                         // false: exclude archived conversations; true: only those; unset: all
 	Request       *bool                  `protobuf:"varint,130,opt,name=request,proto3,oneof" json:"request,omitempty"`                         // true: only message requests that are not declined; otherwise they are excluded
+	WithFields    bool                   `protobuf:"varint,730,opt,name=with_fields,json=withFields,proto3" json:"with_fields,omitempty"`       // the details also have their custom fields
 	AllowPartial  bool                   `protobuf:"varint,670,opt,name=allow_partial,json=allowPartial,proto3" json:"allow_partial,omitempty"` // skip unavailable shards instead of failing, and set `partial`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4133,6 +4174,13 @@ func (x *ListRequest) GetArchived() bool {
 func (x *ListRequest) GetRequest() bool {
 	if x != nil && x.Request != nil {
 		return *x.Request
+	}
+	return false
+}
+
+func (x *ListRequest) GetWithFields() bool {
+	if x != nil {
+		return x.WithFields
 	}
 	return false
 }
@@ -4639,6 +4687,171 @@ func (x *Ban) GetBy() string {
 	return ""
 }
 
+// Allowed for admins and owners (PERMISSION_DENIED).
+type ListMutesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
+	After         string                 `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`  // a user id; empty for the first page
+	Limit         uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"` // 0: as many as fit in a response
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListMutesRequest) Reset() {
+	*x = ListMutesRequest{}
+	mi := &file_stentor_v1_client_proto_msgTypes[56]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListMutesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListMutesRequest) ProtoMessage() {}
+
+func (x *ListMutesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_client_proto_msgTypes[56]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListMutesRequest.ProtoReflect.Descriptor instead.
+func (*ListMutesRequest) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{56}
+}
+
+func (x *ListMutesRequest) GetConversation() string {
+	if x != nil {
+		return x.Conversation
+	}
+	return ""
+}
+
+func (x *ListMutesRequest) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+func (x *ListMutesRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+type ListMutesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Mutes         []*Mute                `protobuf:"bytes,1,rep,name=mutes,proto3" json:"mutes,omitempty"`
+	Next          string                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"` // as in ListParticipantsResponse; a page before the last one can be empty
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListMutesResponse) Reset() {
+	*x = ListMutesResponse{}
+	mi := &file_stentor_v1_client_proto_msgTypes[57]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListMutesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListMutesResponse) ProtoMessage() {}
+
+func (x *ListMutesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_client_proto_msgTypes[57]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListMutesResponse.ProtoReflect.Descriptor instead.
+func (*ListMutesResponse) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{57}
+}
+
+func (x *ListMutesResponse) GetMutes() []*Mute {
+	if x != nil {
+		return x.Mutes
+	}
+	return nil
+}
+
+func (x *ListMutesResponse) GetNext() string {
+	if x != nil {
+		return x.Next
+	}
+	return ""
+}
+
+type Mute struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	UntilMs       uint64                 `protobuf:"varint,2,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"` // 0: until lifted
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Mute) Reset() {
+	*x = Mute{}
+	mi := &file_stentor_v1_client_proto_msgTypes[58]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Mute) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Mute) ProtoMessage() {}
+
+func (x *Mute) ProtoReflect() protoreflect.Message {
+	mi := &file_stentor_v1_client_proto_msgTypes[58]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Mute.ProtoReflect.Descriptor instead.
+func (*Mute) Descriptor() ([]byte, []int) {
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{58}
+}
+
+func (x *Mute) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *Mute) GetUntilMs() uint64 {
+	if x != nil {
+		return x.UntilMs
+	}
+	return 0
+}
+
 // Creating, listing and revoking links need the invite permission (PERMISSION_DENIED). TOO_MANY_LINKS above 100.
 type CreateLinkRequest struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
@@ -4655,7 +4868,7 @@ type CreateLinkRequest struct {
 
 func (x *CreateLinkRequest) Reset() {
 	*x = CreateLinkRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[56]
+	mi := &file_stentor_v1_client_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4667,7 +4880,7 @@ func (x *CreateLinkRequest) String() string {
 func (*CreateLinkRequest) ProtoMessage() {}
 
 func (x *CreateLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[56]
+	mi := &file_stentor_v1_client_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4680,7 +4893,7 @@ func (x *CreateLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLinkRequest.ProtoReflect.Descriptor instead.
 func (*CreateLinkRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{56}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *CreateLinkRequest) GetConversation() string {
@@ -4728,7 +4941,7 @@ type CreateLinkResponse struct {
 
 func (x *CreateLinkResponse) Reset() {
 	*x = CreateLinkResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[57]
+	mi := &file_stentor_v1_client_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4740,7 +4953,7 @@ func (x *CreateLinkResponse) String() string {
 func (*CreateLinkResponse) ProtoMessage() {}
 
 func (x *CreateLinkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[57]
+	mi := &file_stentor_v1_client_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4753,7 +4966,7 @@ func (x *CreateLinkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateLinkResponse.ProtoReflect.Descriptor instead.
 func (*CreateLinkResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{57}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *CreateLinkResponse) GetToken() string {
@@ -4779,7 +4992,7 @@ type ListLinksRequest struct {
 
 func (x *ListLinksRequest) Reset() {
 	*x = ListLinksRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[58]
+	mi := &file_stentor_v1_client_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4791,7 +5004,7 @@ func (x *ListLinksRequest) String() string {
 func (*ListLinksRequest) ProtoMessage() {}
 
 func (x *ListLinksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[58]
+	mi := &file_stentor_v1_client_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4804,7 +5017,7 @@ func (x *ListLinksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLinksRequest.ProtoReflect.Descriptor instead.
 func (*ListLinksRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{58}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ListLinksRequest) GetConversation() string {
@@ -4823,7 +5036,7 @@ type ListLinksResponse struct {
 
 func (x *ListLinksResponse) Reset() {
 	*x = ListLinksResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[59]
+	mi := &file_stentor_v1_client_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4835,7 +5048,7 @@ func (x *ListLinksResponse) String() string {
 func (*ListLinksResponse) ProtoMessage() {}
 
 func (x *ListLinksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[59]
+	mi := &file_stentor_v1_client_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4848,7 +5061,7 @@ func (x *ListLinksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLinksResponse.ProtoReflect.Descriptor instead.
 func (*ListLinksResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{59}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ListLinksResponse) GetLinks() []*JoinLink {
@@ -4870,7 +5083,7 @@ type RevokeLinkRequest struct {
 
 func (x *RevokeLinkRequest) Reset() {
 	*x = RevokeLinkRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[60]
+	mi := &file_stentor_v1_client_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4882,7 +5095,7 @@ func (x *RevokeLinkRequest) String() string {
 func (*RevokeLinkRequest) ProtoMessage() {}
 
 func (x *RevokeLinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[60]
+	mi := &file_stentor_v1_client_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4895,7 +5108,7 @@ func (x *RevokeLinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLinkRequest.ProtoReflect.Descriptor instead.
 func (*RevokeLinkRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{60}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RevokeLinkRequest) GetConversation() string {
@@ -4934,7 +5147,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[61]
+	mi := &file_stentor_v1_client_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4946,7 +5159,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[61]
+	mi := &file_stentor_v1_client_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4959,7 +5172,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{61}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *JoinRequest) GetToken() string {
@@ -5001,7 +5214,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[62]
+	mi := &file_stentor_v1_client_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5013,7 +5226,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[62]
+	mi := &file_stentor_v1_client_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5026,7 +5239,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{62}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *JoinResponse) GetConversation() string {
@@ -5062,7 +5275,7 @@ type ListApplicantsRequest struct {
 
 func (x *ListApplicantsRequest) Reset() {
 	*x = ListApplicantsRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[63]
+	mi := &file_stentor_v1_client_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5074,7 +5287,7 @@ func (x *ListApplicantsRequest) String() string {
 func (*ListApplicantsRequest) ProtoMessage() {}
 
 func (x *ListApplicantsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[63]
+	mi := &file_stentor_v1_client_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5087,7 +5300,7 @@ func (x *ListApplicantsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListApplicantsRequest.ProtoReflect.Descriptor instead.
 func (*ListApplicantsRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{63}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ListApplicantsRequest) GetConversation() string {
@@ -5121,7 +5334,7 @@ type ListApplicantsResponse struct {
 
 func (x *ListApplicantsResponse) Reset() {
 	*x = ListApplicantsResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[64]
+	mi := &file_stentor_v1_client_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5133,7 +5346,7 @@ func (x *ListApplicantsResponse) String() string {
 func (*ListApplicantsResponse) ProtoMessage() {}
 
 func (x *ListApplicantsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[64]
+	mi := &file_stentor_v1_client_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5146,7 +5359,7 @@ func (x *ListApplicantsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListApplicantsResponse.ProtoReflect.Descriptor instead.
 func (*ListApplicantsResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{64}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ListApplicantsResponse) GetApplicants() []*Applicant {
@@ -5175,7 +5388,7 @@ type Applicant struct {
 
 func (x *Applicant) Reset() {
 	*x = Applicant{}
-	mi := &file_stentor_v1_client_proto_msgTypes[65]
+	mi := &file_stentor_v1_client_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5187,7 +5400,7 @@ func (x *Applicant) String() string {
 func (*Applicant) ProtoMessage() {}
 
 func (x *Applicant) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[65]
+	mi := &file_stentor_v1_client_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5200,7 +5413,7 @@ func (x *Applicant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Applicant.ProtoReflect.Descriptor instead.
 func (*Applicant) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{65}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Applicant) GetUser() string {
@@ -5238,7 +5451,7 @@ type AnswerApplicantRequest struct {
 
 func (x *AnswerApplicantRequest) Reset() {
 	*x = AnswerApplicantRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[66]
+	mi := &file_stentor_v1_client_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5250,7 +5463,7 @@ func (x *AnswerApplicantRequest) String() string {
 func (*AnswerApplicantRequest) ProtoMessage() {}
 
 func (x *AnswerApplicantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[66]
+	mi := &file_stentor_v1_client_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5263,7 +5476,7 @@ func (x *AnswerApplicantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerApplicantRequest.ProtoReflect.Descriptor instead.
 func (*AnswerApplicantRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{66}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *AnswerApplicantRequest) GetConversation() string {
@@ -5305,7 +5518,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[67]
+	mi := &file_stentor_v1_client_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5317,7 +5530,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[67]
+	mi := &file_stentor_v1_client_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5330,7 +5543,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{67}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ExplainRequest) GetConversation() string {
@@ -5358,7 +5571,7 @@ type ExplainResponse struct {
 
 func (x *ExplainResponse) Reset() {
 	*x = ExplainResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[68]
+	mi := &file_stentor_v1_client_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5370,7 +5583,7 @@ func (x *ExplainResponse) String() string {
 func (*ExplainResponse) ProtoMessage() {}
 
 func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[68]
+	mi := &file_stentor_v1_client_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5383,7 +5596,7 @@ func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse.ProtoReflect.Descriptor instead.
 func (*ExplainResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{68}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ExplainResponse) GetUser() string {
@@ -5419,7 +5632,7 @@ type Explanation struct {
 
 func (x *Explanation) Reset() {
 	*x = Explanation{}
-	mi := &file_stentor_v1_client_proto_msgTypes[69]
+	mi := &file_stentor_v1_client_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5431,7 +5644,7 @@ func (x *Explanation) String() string {
 func (*Explanation) ProtoMessage() {}
 
 func (x *Explanation) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[69]
+	mi := &file_stentor_v1_client_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5444,7 +5657,7 @@ func (x *Explanation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explanation.ProtoReflect.Descriptor instead.
 func (*Explanation) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{69}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Explanation) GetPermission() Permission {
@@ -5488,7 +5701,7 @@ type Profile struct {
 
 func (x *Profile) Reset() {
 	*x = Profile{}
-	mi := &file_stentor_v1_client_proto_msgTypes[70]
+	mi := &file_stentor_v1_client_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5500,7 +5713,7 @@ func (x *Profile) String() string {
 func (*Profile) ProtoMessage() {}
 
 func (x *Profile) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[70]
+	mi := &file_stentor_v1_client_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5513,7 +5726,7 @@ func (x *Profile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Profile.ProtoReflect.Descriptor instead.
 func (*Profile) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{70}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Profile) GetName() string {
@@ -5548,7 +5761,7 @@ type UpdateProfileRequest struct {
 
 func (x *UpdateProfileRequest) Reset() {
 	*x = UpdateProfileRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[71]
+	mi := &file_stentor_v1_client_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5560,7 +5773,7 @@ func (x *UpdateProfileRequest) String() string {
 func (*UpdateProfileRequest) ProtoMessage() {}
 
 func (x *UpdateProfileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[71]
+	mi := &file_stentor_v1_client_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5573,7 +5786,7 @@ func (x *UpdateProfileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateProfileRequest.ProtoReflect.Descriptor instead.
 func (*UpdateProfileRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{71}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *UpdateProfileRequest) GetUser() string {
@@ -5598,7 +5811,7 @@ type UpdateProfileResponse struct {
 
 func (x *UpdateProfileResponse) Reset() {
 	*x = UpdateProfileResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[72]
+	mi := &file_stentor_v1_client_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5610,7 +5823,7 @@ func (x *UpdateProfileResponse) String() string {
 func (*UpdateProfileResponse) ProtoMessage() {}
 
 func (x *UpdateProfileResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[72]
+	mi := &file_stentor_v1_client_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5623,7 +5836,7 @@ func (x *UpdateProfileResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateProfileResponse.ProtoReflect.Descriptor instead.
 func (*UpdateProfileResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{72}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{75}
 }
 
 // Refused with TOO_MANY_PARTICIPANTS for more than 100 users.
@@ -5637,7 +5850,7 @@ type GetProfilesRequest struct {
 
 func (x *GetProfilesRequest) Reset() {
 	*x = GetProfilesRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[73]
+	mi := &file_stentor_v1_client_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5649,7 +5862,7 @@ func (x *GetProfilesRequest) String() string {
 func (*GetProfilesRequest) ProtoMessage() {}
 
 func (x *GetProfilesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[73]
+	mi := &file_stentor_v1_client_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5662,7 +5875,7 @@ func (x *GetProfilesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetProfilesRequest.ProtoReflect.Descriptor instead.
 func (*GetProfilesRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{73}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *GetProfilesRequest) GetUsers() []string {
@@ -5690,7 +5903,7 @@ type GetProfilesResponse struct {
 
 func (x *GetProfilesResponse) Reset() {
 	*x = GetProfilesResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[74]
+	mi := &file_stentor_v1_client_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5702,7 +5915,7 @@ func (x *GetProfilesResponse) String() string {
 func (*GetProfilesResponse) ProtoMessage() {}
 
 func (x *GetProfilesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[74]
+	mi := &file_stentor_v1_client_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5715,7 +5928,7 @@ func (x *GetProfilesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetProfilesResponse.ProtoReflect.Descriptor instead.
 func (*GetProfilesResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{74}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *GetProfilesResponse) GetProfiles() []*UserProfile {
@@ -5749,7 +5962,7 @@ type UserProfile struct {
 
 func (x *UserProfile) Reset() {
 	*x = UserProfile{}
-	mi := &file_stentor_v1_client_proto_msgTypes[75]
+	mi := &file_stentor_v1_client_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5761,7 +5974,7 @@ func (x *UserProfile) String() string {
 func (*UserProfile) ProtoMessage() {}
 
 func (x *UserProfile) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[75]
+	mi := &file_stentor_v1_client_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5774,7 +5987,7 @@ func (x *UserProfile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserProfile.ProtoReflect.Descriptor instead.
 func (*UserProfile) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{75}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *UserProfile) GetUser() string {
@@ -5812,7 +6025,7 @@ type SetViewRequest struct {
 
 func (x *SetViewRequest) Reset() {
 	*x = SetViewRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[76]
+	mi := &file_stentor_v1_client_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5824,7 +6037,7 @@ func (x *SetViewRequest) String() string {
 func (*SetViewRequest) ProtoMessage() {}
 
 func (x *SetViewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[76]
+	mi := &file_stentor_v1_client_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5837,7 +6050,7 @@ func (x *SetViewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetViewRequest.ProtoReflect.Descriptor instead.
 func (*SetViewRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{76}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *SetViewRequest) GetConversation() string {
@@ -5918,7 +6131,7 @@ type SetViewResponse struct {
 
 func (x *SetViewResponse) Reset() {
 	*x = SetViewResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[77]
+	mi := &file_stentor_v1_client_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5930,7 +6143,7 @@ func (x *SetViewResponse) String() string {
 func (*SetViewResponse) ProtoMessage() {}
 
 func (x *SetViewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[77]
+	mi := &file_stentor_v1_client_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5943,7 +6156,7 @@ func (x *SetViewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetViewResponse.ProtoReflect.Descriptor instead.
 func (*SetViewResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{77}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{80}
 }
 
 // While either user blocks the other, they can neither create a direct conversation nor write in an existing one
@@ -5960,7 +6173,7 @@ type BlockRequest struct {
 
 func (x *BlockRequest) Reset() {
 	*x = BlockRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[78]
+	mi := &file_stentor_v1_client_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5972,7 +6185,7 @@ func (x *BlockRequest) String() string {
 func (*BlockRequest) ProtoMessage() {}
 
 func (x *BlockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[78]
+	mi := &file_stentor_v1_client_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5985,7 +6198,7 @@ func (x *BlockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockRequest.ProtoReflect.Descriptor instead.
 func (*BlockRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{78}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *BlockRequest) GetUser() string {
@@ -6010,7 +6223,7 @@ type BlockResponse struct {
 
 func (x *BlockResponse) Reset() {
 	*x = BlockResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[79]
+	mi := &file_stentor_v1_client_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6022,7 +6235,7 @@ func (x *BlockResponse) String() string {
 func (*BlockResponse) ProtoMessage() {}
 
 func (x *BlockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[79]
+	mi := &file_stentor_v1_client_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6035,7 +6248,7 @@ func (x *BlockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockResponse.ProtoReflect.Descriptor instead.
 func (*BlockResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{79}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{82}
 }
 
 type ListBlockedRequest struct {
@@ -6048,7 +6261,7 @@ type ListBlockedRequest struct {
 
 func (x *ListBlockedRequest) Reset() {
 	*x = ListBlockedRequest{}
-	mi := &file_stentor_v1_client_proto_msgTypes[80]
+	mi := &file_stentor_v1_client_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6060,7 +6273,7 @@ func (x *ListBlockedRequest) String() string {
 func (*ListBlockedRequest) ProtoMessage() {}
 
 func (x *ListBlockedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[80]
+	mi := &file_stentor_v1_client_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6073,7 +6286,7 @@ func (x *ListBlockedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBlockedRequest.ProtoReflect.Descriptor instead.
 func (*ListBlockedRequest) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{80}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ListBlockedRequest) GetAfter() string {
@@ -6100,7 +6313,7 @@ type ListBlockedResponse struct {
 
 func (x *ListBlockedResponse) Reset() {
 	*x = ListBlockedResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[81]
+	mi := &file_stentor_v1_client_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6112,7 +6325,7 @@ func (x *ListBlockedResponse) String() string {
 func (*ListBlockedResponse) ProtoMessage() {}
 
 func (x *ListBlockedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[81]
+	mi := &file_stentor_v1_client_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6125,7 +6338,7 @@ func (x *ListBlockedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBlockedResponse.ProtoReflect.Descriptor instead.
 func (*ListBlockedResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{81}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ListBlockedResponse) GetUsers() []string {
@@ -6165,7 +6378,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_stentor_v1_client_proto_msgTypes[82]
+	mi := &file_stentor_v1_client_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6177,7 +6390,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[82]
+	mi := &file_stentor_v1_client_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6190,7 +6403,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{82}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Welcome) GetVersion() uint32 {
@@ -6308,7 +6521,7 @@ type Events struct {
 
 func (x *Events) Reset() {
 	*x = Events{}
-	mi := &file_stentor_v1_client_proto_msgTypes[83]
+	mi := &file_stentor_v1_client_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6320,7 +6533,7 @@ func (x *Events) String() string {
 func (*Events) ProtoMessage() {}
 
 func (x *Events) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[83]
+	mi := &file_stentor_v1_client_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6333,7 +6546,7 @@ func (x *Events) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Events.ProtoReflect.Descriptor instead.
 func (*Events) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{83}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Events) GetConversation() string {
@@ -6373,7 +6586,7 @@ type ConversationState struct {
 
 func (x *ConversationState) Reset() {
 	*x = ConversationState{}
-	mi := &file_stentor_v1_client_proto_msgTypes[84]
+	mi := &file_stentor_v1_client_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6385,7 +6598,7 @@ func (x *ConversationState) String() string {
 func (*ConversationState) ProtoMessage() {}
 
 func (x *ConversationState) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[84]
+	mi := &file_stentor_v1_client_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6398,7 +6611,7 @@ func (x *ConversationState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConversationState.ProtoReflect.Descriptor instead.
 func (*ConversationState) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{84}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ConversationState) GetConversation() string {
@@ -6494,7 +6707,7 @@ type UpToDate struct {
 
 func (x *UpToDate) Reset() {
 	*x = UpToDate{}
-	mi := &file_stentor_v1_client_proto_msgTypes[85]
+	mi := &file_stentor_v1_client_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6506,7 +6719,7 @@ func (x *UpToDate) String() string {
 func (*UpToDate) ProtoMessage() {}
 
 func (x *UpToDate) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[85]
+	mi := &file_stentor_v1_client_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6519,7 +6732,7 @@ func (x *UpToDate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpToDate.ProtoReflect.Descriptor instead.
 func (*UpToDate) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{85}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *UpToDate) GetConversations() uint32 {
@@ -6540,7 +6753,7 @@ type StreamsDelayed struct {
 
 func (x *StreamsDelayed) Reset() {
 	*x = StreamsDelayed{}
-	mi := &file_stentor_v1_client_proto_msgTypes[86]
+	mi := &file_stentor_v1_client_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6552,7 +6765,7 @@ func (x *StreamsDelayed) String() string {
 func (*StreamsDelayed) ProtoMessage() {}
 
 func (x *StreamsDelayed) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[86]
+	mi := &file_stentor_v1_client_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6565,7 +6778,7 @@ func (x *StreamsDelayed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamsDelayed.ProtoReflect.Descriptor instead.
 func (*StreamsDelayed) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{86}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *StreamsDelayed) GetConversations() []string {
@@ -6594,7 +6807,7 @@ type Viewers struct {
 
 func (x *Viewers) Reset() {
 	*x = Viewers{}
-	mi := &file_stentor_v1_client_proto_msgTypes[87]
+	mi := &file_stentor_v1_client_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6606,7 +6819,7 @@ func (x *Viewers) String() string {
 func (*Viewers) ProtoMessage() {}
 
 func (x *Viewers) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[87]
+	mi := &file_stentor_v1_client_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6619,7 +6832,7 @@ func (x *Viewers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Viewers.ProtoReflect.Descriptor instead.
 func (*Viewers) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{87}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Viewers) GetConversation() string {
@@ -6654,7 +6867,7 @@ type Skipped struct {
 
 func (x *Skipped) Reset() {
 	*x = Skipped{}
-	mi := &file_stentor_v1_client_proto_msgTypes[88]
+	mi := &file_stentor_v1_client_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6666,7 +6879,7 @@ func (x *Skipped) String() string {
 func (*Skipped) ProtoMessage() {}
 
 func (x *Skipped) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[88]
+	mi := &file_stentor_v1_client_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6679,7 +6892,7 @@ func (x *Skipped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Skipped.ProtoReflect.Descriptor instead.
 func (*Skipped) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{88}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *Skipped) GetConversation() string {
@@ -6710,7 +6923,7 @@ type Sent struct {
 
 func (x *Sent) Reset() {
 	*x = Sent{}
-	mi := &file_stentor_v1_client_proto_msgTypes[89]
+	mi := &file_stentor_v1_client_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6722,7 +6935,7 @@ func (x *Sent) String() string {
 func (*Sent) ProtoMessage() {}
 
 func (x *Sent) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[89]
+	mi := &file_stentor_v1_client_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6735,7 +6948,7 @@ func (x *Sent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sent.ProtoReflect.Descriptor instead.
 func (*Sent) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{89}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Sent) GetConversation() string {
@@ -6791,7 +7004,7 @@ type SendRefused struct {
 
 func (x *SendRefused) Reset() {
 	*x = SendRefused{}
-	mi := &file_stentor_v1_client_proto_msgTypes[90]
+	mi := &file_stentor_v1_client_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6803,7 +7016,7 @@ func (x *SendRefused) String() string {
 func (*SendRefused) ProtoMessage() {}
 
 func (x *SendRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[90]
+	mi := &file_stentor_v1_client_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6816,7 +7029,7 @@ func (x *SendRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendRefused.ProtoReflect.Descriptor instead.
 func (*SendRefused) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{90}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *SendRefused) GetConversation() string {
@@ -6881,7 +7094,7 @@ type Response struct {
 
 func (x *Response) Reset() {
 	*x = Response{}
-	mi := &file_stentor_v1_client_proto_msgTypes[91]
+	mi := &file_stentor_v1_client_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6893,7 +7106,7 @@ func (x *Response) String() string {
 func (*Response) ProtoMessage() {}
 
 func (x *Response) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[91]
+	mi := &file_stentor_v1_client_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6906,7 +7119,7 @@ func (x *Response) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Response.ProtoReflect.Descriptor instead.
 func (*Response) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{91}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *Response) GetId() uint64 {
@@ -7370,7 +7583,7 @@ type HistoryResponse struct {
 	Events  []*Event               `protobuf:"bytes,4,rep,name=events,proto3" json:"events,omitempty"`         // the items, decoded; omitted on a device's connection
 	Sight   *uint64                `protobuf:"fixed64,150,opt,name=sight,proto3,oneof" json:"sight,omitempty"` // between nodes only, as in ConversationState
 	Related []*Related             `protobuf:"bytes,5,rep,name=related,proto3" json:"related,omitempty"`       // reactions, edits, replies, pins and votes of the items, by ascending seq
-	// The next two are set only for `messages_only`, `around_ms` and `seqs`.
+	// The next two are set only for `folded`, `messages_only`, `around_ms` and `seqs`.
 	OlderSeq      uint64 `protobuf:"varint,170,opt,name=older_seq,json=olderSeq,proto3" json:"older_seq,omitempty"` // `before_seq` for the preceding page; 0: the read reached the start, or went forward
 	NewerSeq      uint64 `protobuf:"varint,171,opt,name=newer_seq,json=newerSeq,proto3" json:"newer_seq,omitempty"` // `after_seq` for the following page; 0: the read reached the head, or went backward
 	Outsider      bool   `protobuf:"varint,190,opt,name=outsider,proto3" json:"outsider,omitempty"`                 // the conversation is public, and the reader is not a participant
@@ -7380,7 +7593,7 @@ type HistoryResponse struct {
 
 func (x *HistoryResponse) Reset() {
 	*x = HistoryResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[92]
+	mi := &file_stentor_v1_client_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7392,7 +7605,7 @@ func (x *HistoryResponse) String() string {
 func (*HistoryResponse) ProtoMessage() {}
 
 func (x *HistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[92]
+	mi := &file_stentor_v1_client_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7405,7 +7618,7 @@ func (x *HistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryResponse.ProtoReflect.Descriptor instead.
 func (*HistoryResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{92}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *HistoryResponse) GetItems() []*Item {
@@ -7489,7 +7702,7 @@ type Related struct {
 
 func (x *Related) Reset() {
 	*x = Related{}
-	mi := &file_stentor_v1_client_proto_msgTypes[93]
+	mi := &file_stentor_v1_client_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7501,7 +7714,7 @@ func (x *Related) String() string {
 func (*Related) ProtoMessage() {}
 
 func (x *Related) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[93]
+	mi := &file_stentor_v1_client_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7514,7 +7727,7 @@ func (x *Related) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Related.ProtoReflect.Descriptor instead.
 func (*Related) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{93}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Related) GetSeq() uint64 {
@@ -7600,7 +7813,7 @@ type CreateResponse struct {
 
 func (x *CreateResponse) Reset() {
 	*x = CreateResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[94]
+	mi := &file_stentor_v1_client_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7612,7 +7825,7 @@ func (x *CreateResponse) String() string {
 func (*CreateResponse) ProtoMessage() {}
 
 func (x *CreateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[94]
+	mi := &file_stentor_v1_client_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7625,7 +7838,7 @@ func (x *CreateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateResponse.ProtoReflect.Descriptor instead.
 func (*CreateResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{94}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *CreateResponse) GetConversation() string {
@@ -7675,7 +7888,7 @@ type ParticipantResponse struct {
 
 func (x *ParticipantResponse) Reset() {
 	*x = ParticipantResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[95]
+	mi := &file_stentor_v1_client_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7687,7 +7900,7 @@ func (x *ParticipantResponse) String() string {
 func (*ParticipantResponse) ProtoMessage() {}
 
 func (x *ParticipantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[95]
+	mi := &file_stentor_v1_client_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7700,7 +7913,7 @@ func (x *ParticipantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParticipantResponse.ProtoReflect.Descriptor instead.
 func (*ParticipantResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{95}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ParticipantResponse) GetSeq() uint64 {
@@ -7742,7 +7955,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[96]
+	mi := &file_stentor_v1_client_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7754,7 +7967,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[96]
+	mi := &file_stentor_v1_client_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7767,7 +7980,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{96}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ListResponse) GetConversations() []*Conversation {
@@ -7801,7 +8014,7 @@ type SendStateResponse struct {
 
 func (x *SendStateResponse) Reset() {
 	*x = SendStateResponse{}
-	mi := &file_stentor_v1_client_proto_msgTypes[97]
+	mi := &file_stentor_v1_client_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7813,7 +8026,7 @@ func (x *SendStateResponse) String() string {
 func (*SendStateResponse) ProtoMessage() {}
 
 func (x *SendStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[97]
+	mi := &file_stentor_v1_client_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7826,7 +8039,7 @@ func (x *SendStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendStateResponse.ProtoReflect.Descriptor instead.
 func (*SendStateResponse) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{97}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *SendStateResponse) GetLast() uint64 {
@@ -7855,7 +8068,7 @@ type CursorsMoved struct {
 
 func (x *CursorsMoved) Reset() {
 	*x = CursorsMoved{}
-	mi := &file_stentor_v1_client_proto_msgTypes[98]
+	mi := &file_stentor_v1_client_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7867,7 +8080,7 @@ func (x *CursorsMoved) String() string {
 func (*CursorsMoved) ProtoMessage() {}
 
 func (x *CursorsMoved) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[98]
+	mi := &file_stentor_v1_client_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7880,7 +8093,7 @@ func (x *CursorsMoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CursorsMoved.ProtoReflect.Descriptor instead.
 func (*CursorsMoved) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{98}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *CursorsMoved) GetDelivered() []*Cursor {
@@ -7914,7 +8127,7 @@ type CursorRefused struct {
 
 func (x *CursorRefused) Reset() {
 	*x = CursorRefused{}
-	mi := &file_stentor_v1_client_proto_msgTypes[99]
+	mi := &file_stentor_v1_client_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7926,7 +8139,7 @@ func (x *CursorRefused) String() string {
 func (*CursorRefused) ProtoMessage() {}
 
 func (x *CursorRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[99]
+	mi := &file_stentor_v1_client_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7939,7 +8152,7 @@ func (x *CursorRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CursorRefused.ProtoReflect.Descriptor instead.
 func (*CursorRefused) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{99}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *CursorRefused) GetConversation() string {
@@ -7971,7 +8184,7 @@ type Signaled struct {
 
 func (x *Signaled) Reset() {
 	*x = Signaled{}
-	mi := &file_stentor_v1_client_proto_msgTypes[100]
+	mi := &file_stentor_v1_client_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7983,7 +8196,7 @@ func (x *Signaled) String() string {
 func (*Signaled) ProtoMessage() {}
 
 func (x *Signaled) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[100]
+	mi := &file_stentor_v1_client_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7996,7 +8209,7 @@ func (x *Signaled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Signaled.ProtoReflect.Descriptor instead.
 func (*Signaled) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{100}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *Signaled) GetConversation() string {
@@ -8060,7 +8273,7 @@ type SignalRefused struct {
 
 func (x *SignalRefused) Reset() {
 	*x = SignalRefused{}
-	mi := &file_stentor_v1_client_proto_msgTypes[101]
+	mi := &file_stentor_v1_client_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8072,7 +8285,7 @@ func (x *SignalRefused) String() string {
 func (*SignalRefused) ProtoMessage() {}
 
 func (x *SignalRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[101]
+	mi := &file_stentor_v1_client_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8085,7 +8298,7 @@ func (x *SignalRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalRefused.ProtoReflect.Descriptor instead.
 func (*SignalRefused) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{101}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *SignalRefused) GetConversation() string {
@@ -8120,7 +8333,7 @@ type Received struct {
 
 func (x *Received) Reset() {
 	*x = Received{}
-	mi := &file_stentor_v1_client_proto_msgTypes[102]
+	mi := &file_stentor_v1_client_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8132,7 +8345,7 @@ func (x *Received) String() string {
 func (*Received) ProtoMessage() {}
 
 func (x *Received) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[102]
+	mi := &file_stentor_v1_client_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8145,7 +8358,7 @@ func (x *Received) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Received.ProtoReflect.Descriptor instead.
 func (*Received) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{102}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *Received) GetConversation() string {
@@ -8173,7 +8386,7 @@ type ReceivedPosition struct {
 
 func (x *ReceivedPosition) Reset() {
 	*x = ReceivedPosition{}
-	mi := &file_stentor_v1_client_proto_msgTypes[103]
+	mi := &file_stentor_v1_client_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8185,7 +8398,7 @@ func (x *ReceivedPosition) String() string {
 func (*ReceivedPosition) ProtoMessage() {}
 
 func (x *ReceivedPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[103]
+	mi := &file_stentor_v1_client_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8198,7 +8411,7 @@ func (x *ReceivedPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceivedPosition.ProtoReflect.Descriptor instead.
 func (*ReceivedPosition) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{103}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ReceivedPosition) GetUser() string {
@@ -8234,7 +8447,7 @@ type Expired struct {
 
 func (x *Expired) Reset() {
 	*x = Expired{}
-	mi := &file_stentor_v1_client_proto_msgTypes[104]
+	mi := &file_stentor_v1_client_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8246,7 +8459,7 @@ func (x *Expired) String() string {
 func (*Expired) ProtoMessage() {}
 
 func (x *Expired) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[104]
+	mi := &file_stentor_v1_client_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8259,7 +8472,7 @@ func (x *Expired) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expired.ProtoReflect.Descriptor instead.
 func (*Expired) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{104}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *Expired) GetConversation() string {
@@ -8286,7 +8499,7 @@ type PresenceChanged struct {
 
 func (x *PresenceChanged) Reset() {
 	*x = PresenceChanged{}
-	mi := &file_stentor_v1_client_proto_msgTypes[105]
+	mi := &file_stentor_v1_client_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8298,7 +8511,7 @@ func (x *PresenceChanged) String() string {
 func (*PresenceChanged) ProtoMessage() {}
 
 func (x *PresenceChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[105]
+	mi := &file_stentor_v1_client_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8311,7 +8524,7 @@ func (x *PresenceChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceChanged.ProtoReflect.Descriptor instead.
 func (*PresenceChanged) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{105}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *PresenceChanged) GetUsers() []*UserPresence {
@@ -8331,7 +8544,7 @@ type ProfilesChanged struct {
 
 func (x *ProfilesChanged) Reset() {
 	*x = ProfilesChanged{}
-	mi := &file_stentor_v1_client_proto_msgTypes[106]
+	mi := &file_stentor_v1_client_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8343,7 +8556,7 @@ func (x *ProfilesChanged) String() string {
 func (*ProfilesChanged) ProtoMessage() {}
 
 func (x *ProfilesChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[106]
+	mi := &file_stentor_v1_client_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8356,7 +8569,7 @@ func (x *ProfilesChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProfilesChanged.ProtoReflect.Descriptor instead.
 func (*ProfilesChanged) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{106}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ProfilesChanged) GetUsers() []string {
@@ -8377,7 +8590,7 @@ type ViewChanged struct {
 
 func (x *ViewChanged) Reset() {
 	*x = ViewChanged{}
-	mi := &file_stentor_v1_client_proto_msgTypes[107]
+	mi := &file_stentor_v1_client_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8389,7 +8602,7 @@ func (x *ViewChanged) String() string {
 func (*ViewChanged) ProtoMessage() {}
 
 func (x *ViewChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[107]
+	mi := &file_stentor_v1_client_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8402,7 +8615,7 @@ func (x *ViewChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ViewChanged.ProtoReflect.Descriptor instead.
 func (*ViewChanged) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{107}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ViewChanged) GetConversation() string {
@@ -8431,7 +8644,7 @@ type ContactsChanged struct {
 
 func (x *ContactsChanged) Reset() {
 	*x = ContactsChanged{}
-	mi := &file_stentor_v1_client_proto_msgTypes[108]
+	mi := &file_stentor_v1_client_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8443,7 +8656,7 @@ func (x *ContactsChanged) String() string {
 func (*ContactsChanged) ProtoMessage() {}
 
 func (x *ContactsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[108]
+	mi := &file_stentor_v1_client_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8456,7 +8669,7 @@ func (x *ContactsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContactsChanged.ProtoReflect.Descriptor instead.
 func (*ContactsChanged) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{108}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ContactsChanged) GetContactsVersion() uint64 {
@@ -8484,7 +8697,7 @@ type GoAway struct {
 
 func (x *GoAway) Reset() {
 	*x = GoAway{}
-	mi := &file_stentor_v1_client_proto_msgTypes[109]
+	mi := &file_stentor_v1_client_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8496,7 +8709,7 @@ func (x *GoAway) String() string {
 func (*GoAway) ProtoMessage() {}
 
 func (x *GoAway) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[109]
+	mi := &file_stentor_v1_client_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8509,7 +8722,7 @@ func (x *GoAway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GoAway.ProtoReflect.Descriptor instead.
 func (*GoAway) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{109}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *GoAway) GetReason() string {
@@ -8543,7 +8756,7 @@ type Fatal struct {
 
 func (x *Fatal) Reset() {
 	*x = Fatal{}
-	mi := &file_stentor_v1_client_proto_msgTypes[110]
+	mi := &file_stentor_v1_client_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8555,7 +8768,7 @@ func (x *Fatal) String() string {
 func (*Fatal) ProtoMessage() {}
 
 func (x *Fatal) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[110]
+	mi := &file_stentor_v1_client_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8568,7 +8781,7 @@ func (x *Fatal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fatal.ProtoReflect.Descriptor instead.
 func (*Fatal) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{110}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *Fatal) GetRefusal() *Refusal {
@@ -8587,7 +8800,7 @@ type Pong struct {
 
 func (x *Pong) Reset() {
 	*x = Pong{}
-	mi := &file_stentor_v1_client_proto_msgTypes[111]
+	mi := &file_stentor_v1_client_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8599,7 +8812,7 @@ func (x *Pong) String() string {
 func (*Pong) ProtoMessage() {}
 
 func (x *Pong) ProtoReflect() protoreflect.Message {
-	mi := &file_stentor_v1_client_proto_msgTypes[111]
+	mi := &file_stentor_v1_client_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8612,7 +8825,7 @@ func (x *Pong) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pong.ProtoReflect.Descriptor instead.
 func (*Pong) Descriptor() ([]byte, []int) {
-	return file_stentor_v1_client_proto_rawDescGZIP(), []int{111}
+	return file_stentor_v1_client_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *Pong) GetToken() uint64 {
@@ -8645,14 +8858,18 @@ const file_stentor_v1_client_proto_rawDesc = "" +
 	"deviceKind\">\n" +
 	"\x06Cursor\x12\"\n" +
 	"\fconversation\x18\x01 \x01(\tR\fconversation\x12\x10\n" +
-	"\x03seq\x18\x02 \x01(\x04R\x03seq\"\xbf\x01\n" +
+	"\x03seq\x18\x02 \x01(\x04R\x03seq\"\x9a\x02\n" +
 	"\x06Resume\x120\n" +
 	"\tdelivered\x18\x01 \x03(\v2\x12.stentor.v1.CursorR\tdelivered\x12\x1f\n" +
 	"\vonly_listed\x18\x02 \x01(\bR\n" +
 	"onlyListed\x12\x19\n" +
 	"\buser_seq\x18\x03 \x01(\x04R\auserSeq\x12!\n" +
 	"\fcredit_bytes\x18\x04 \x01(\x04R\vcreditBytes\x12$\n" +
-	"\rwith_contacts\x18\x82\x01 \x01(\bR\fwithContacts\"i\n" +
+	"\rwith_contacts\x18\x82\x01 \x01(\bR\fwithContacts\x12\"\n" +
+	"\fskip_history\x18\xda\x05 \x01(\bR\vskipHistory\x12%\n" +
+	"\vmax_backlog\x18\xdb\x05 \x01(\x04H\x00R\n" +
+	"maxBacklog\x88\x01\x01B\x0e\n" +
+	"\f_max_backlog\"i\n" +
 	"\tSubscribe\x12\"\n" +
 	"\fconversation\x18\x01 \x01(\tR\fconversation\x12\x1b\n" +
 	"\tafter_seq\x18\x02 \x01(\x04R\bafterSeq\x12\x1b\n" +
@@ -8802,7 +9019,7 @@ const file_stentor_v1_client_proto_rawDesc = "" +
 	"\x10last_seen_hidden\x18\x05 \x01(\bH\x01R\x0elastSeenHidden\x88\x01\x01B\t\n" +
 	"\a_hiddenB\x13\n" +
 	"\x11_last_seen_hidden\"\x15\n" +
-	"\x13SetPresenceResponse\"\xd4\x03\n" +
+	"\x13SetPresenceResponse\"\xa4\x04\n" +
 	"\x0eHistoryRequest\x12\"\n" +
 	"\fconversation\x18\x01 \x01(\tR\fconversation\x12 \n" +
 	"\tafter_seq\x18\x02 \x01(\x04H\x00R\bafterSeq\x88\x01\x01\x12\"\n" +
@@ -8818,7 +9035,9 @@ const file_stentor_v1_client_proto_rawDesc = "" +
 	"\x06thread\x18\t \x01(\x04R\x06thread\x12$\n" +
 	"\rmessages_only\x18\xaa\x01 \x01(\bR\fmessagesOnly\x12!\n" +
 	"\taround_ms\x18\xab\x01 \x01(\x04H\x02R\baroundMs\x88\x01\x01\x12\x13\n" +
-	"\x04seqs\x18\xac\x01 \x03(\x04R\x04seqsB\f\n" +
+	"\x04seqs\x18\xac\x01 \x03(\x04R\x04seqs\x12\x17\n" +
+	"\x06folded\x18\xda\x05 \x01(\bR\x06folded\x125\n" +
+	"\x16without_thread_replies\x18\xdb\x05 \x01(\bR\x14withoutThreadRepliesB\f\n" +
 	"\n" +
 	"_after_seqB\r\n" +
 	"\v_before_seqB\f\n" +
@@ -8961,12 +9180,14 @@ const file_stentor_v1_client_proto_rawDesc = "" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\"U\n" +
 	"\vShowRequest\x12\"\n" +
 	"\fconversation\x18\x01 \x01(\tR\fconversation\x12\"\n" +
-	"\flinearizable\x18\x02 \x01(\bR\flinearizable\"\xb9\x01\n" +
+	"\flinearizable\x18\x02 \x01(\bR\flinearizable\"\xdb\x01\n" +
 	"\vListRequest\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\tR\x05after\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1f\n" +
 	"\barchived\x18\x03 \x01(\bH\x00R\barchived\x88\x01\x01\x12\x1e\n" +
-	"\arequest\x18\x82\x01 \x01(\bH\x01R\arequest\x88\x01\x01\x12$\n" +
+	"\arequest\x18\x82\x01 \x01(\bH\x01R\arequest\x88\x01\x01\x12 \n" +
+	"\vwith_fields\x18\xda\x05 \x01(\bR\n" +
+	"withFields\x12$\n" +
 	"\rallow_partial\x18\x9e\x05 \x01(\bR\fallowPartialB\v\n" +
 	"\t_archivedB\n" +
 	"\n" +
@@ -9004,7 +9225,17 @@ const file_stentor_v1_client_proto_rawDesc = "" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x19\n" +
 	"\bsince_ms\x18\x02 \x01(\x04R\asinceMs\x12\x19\n" +
 	"\buntil_ms\x18\x03 \x01(\x04R\auntilMs\x12\x0e\n" +
-	"\x02by\x18\x04 \x01(\tR\x02by\"\xa2\x01\n" +
+	"\x02by\x18\x04 \x01(\tR\x02by\"b\n" +
+	"\x10ListMutesRequest\x12\"\n" +
+	"\fconversation\x18\x01 \x01(\tR\fconversation\x12\x14\n" +
+	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\"O\n" +
+	"\x11ListMutesResponse\x12&\n" +
+	"\x05mutes\x18\x01 \x03(\v2\x10.stentor.v1.MuteR\x05mutes\x12\x12\n" +
+	"\x04next\x18\x02 \x01(\tR\x04next\"5\n" +
+	"\x04Mute\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12\x19\n" +
+	"\buntil_ms\x18\x02 \x01(\x04R\auntilMs\"\xa2\x01\n" +
 	"\x11CreateLinkRequest\x12\"\n" +
 	"\fconversation\x18\x01 \x01(\tR\fconversation\x12\x15\n" +
 	"\x06for_ms\x18\x02 \x01(\x04R\x05forMs\x12\x19\n" +
@@ -9324,7 +9555,7 @@ func file_stentor_v1_client_proto_rawDescGZIP() []byte {
 }
 
 var file_stentor_v1_client_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_stentor_v1_client_proto_msgTypes = make([]protoimpl.MessageInfo, 117)
+var file_stentor_v1_client_proto_msgTypes = make([]protoimpl.MessageInfo, 120)
 var file_stentor_v1_client_proto_goTypes = []any{
 	(PresenceState)(0),               // 0: stentor.v1.PresenceState
 	(*Hello)(nil),                    // 1: stentor.v1.Hello
@@ -9383,93 +9614,96 @@ var file_stentor_v1_client_proto_goTypes = []any{
 	(*ListBansRequest)(nil),          // 54: stentor.v1.ListBansRequest
 	(*ListBansResponse)(nil),         // 55: stentor.v1.ListBansResponse
 	(*Ban)(nil),                      // 56: stentor.v1.Ban
-	(*CreateLinkRequest)(nil),        // 57: stentor.v1.CreateLinkRequest
-	(*CreateLinkResponse)(nil),       // 58: stentor.v1.CreateLinkResponse
-	(*ListLinksRequest)(nil),         // 59: stentor.v1.ListLinksRequest
-	(*ListLinksResponse)(nil),        // 60: stentor.v1.ListLinksResponse
-	(*RevokeLinkRequest)(nil),        // 61: stentor.v1.RevokeLinkRequest
-	(*JoinRequest)(nil),              // 62: stentor.v1.JoinRequest
-	(*JoinResponse)(nil),             // 63: stentor.v1.JoinResponse
-	(*ListApplicantsRequest)(nil),    // 64: stentor.v1.ListApplicantsRequest
-	(*ListApplicantsResponse)(nil),   // 65: stentor.v1.ListApplicantsResponse
-	(*Applicant)(nil),                // 66: stentor.v1.Applicant
-	(*AnswerApplicantRequest)(nil),   // 67: stentor.v1.AnswerApplicantRequest
-	(*ExplainRequest)(nil),           // 68: stentor.v1.ExplainRequest
-	(*ExplainResponse)(nil),          // 69: stentor.v1.ExplainResponse
-	(*Explanation)(nil),              // 70: stentor.v1.Explanation
-	(*Profile)(nil),                  // 71: stentor.v1.Profile
-	(*UpdateProfileRequest)(nil),     // 72: stentor.v1.UpdateProfileRequest
-	(*UpdateProfileResponse)(nil),    // 73: stentor.v1.UpdateProfileResponse
-	(*GetProfilesRequest)(nil),       // 74: stentor.v1.GetProfilesRequest
-	(*GetProfilesResponse)(nil),      // 75: stentor.v1.GetProfilesResponse
-	(*UserProfile)(nil),              // 76: stentor.v1.UserProfile
-	(*SetViewRequest)(nil),           // 77: stentor.v1.SetViewRequest
-	(*SetViewResponse)(nil),          // 78: stentor.v1.SetViewResponse
-	(*BlockRequest)(nil),             // 79: stentor.v1.BlockRequest
-	(*BlockResponse)(nil),            // 80: stentor.v1.BlockResponse
-	(*ListBlockedRequest)(nil),       // 81: stentor.v1.ListBlockedRequest
-	(*ListBlockedResponse)(nil),      // 82: stentor.v1.ListBlockedResponse
-	(*Welcome)(nil),                  // 83: stentor.v1.Welcome
-	(*Events)(nil),                   // 84: stentor.v1.Events
-	(*ConversationState)(nil),        // 85: stentor.v1.ConversationState
-	(*UpToDate)(nil),                 // 86: stentor.v1.UpToDate
-	(*StreamsDelayed)(nil),           // 87: stentor.v1.StreamsDelayed
-	(*Viewers)(nil),                  // 88: stentor.v1.Viewers
-	(*Skipped)(nil),                  // 89: stentor.v1.Skipped
-	(*Sent)(nil),                     // 90: stentor.v1.Sent
-	(*SendRefused)(nil),              // 91: stentor.v1.SendRefused
-	(*Response)(nil),                 // 92: stentor.v1.Response
-	(*HistoryResponse)(nil),          // 93: stentor.v1.HistoryResponse
-	(*Related)(nil),                  // 94: stentor.v1.Related
-	(*CreateResponse)(nil),           // 95: stentor.v1.CreateResponse
-	(*ParticipantResponse)(nil),      // 96: stentor.v1.ParticipantResponse
-	(*ListResponse)(nil),             // 97: stentor.v1.ListResponse
-	(*SendStateResponse)(nil),        // 98: stentor.v1.SendStateResponse
-	(*CursorsMoved)(nil),             // 99: stentor.v1.CursorsMoved
-	(*CursorRefused)(nil),            // 100: stentor.v1.CursorRefused
-	(*Signaled)(nil),                 // 101: stentor.v1.Signaled
-	(*SignalRefused)(nil),            // 102: stentor.v1.SignalRefused
-	(*Received)(nil),                 // 103: stentor.v1.Received
-	(*ReceivedPosition)(nil),         // 104: stentor.v1.ReceivedPosition
-	(*Expired)(nil),                  // 105: stentor.v1.Expired
-	(*PresenceChanged)(nil),          // 106: stentor.v1.PresenceChanged
-	(*ProfilesChanged)(nil),          // 107: stentor.v1.ProfilesChanged
-	(*ViewChanged)(nil),              // 108: stentor.v1.ViewChanged
-	(*ContactsChanged)(nil),          // 109: stentor.v1.ContactsChanged
-	(*GoAway)(nil),                   // 110: stentor.v1.GoAway
-	(*Fatal)(nil),                    // 111: stentor.v1.Fatal
-	(*Pong)(nil),                     // 112: stentor.v1.Pong
-	nil,                              // 113: stentor.v1.Send.FieldsEntry
-	nil,                              // 114: stentor.v1.CreateRequest.RolesEntry
-	nil,                              // 115: stentor.v1.EditRequest.FieldsEntry
-	nil,                              // 116: stentor.v1.ScheduledMessage.FieldsEntry
-	nil,                              // 117: stentor.v1.Profile.FieldsEntry
-	(EventKind)(0),                   // 118: stentor.v1.EventKind
-	(*TextEntity)(nil),               // 119: stentor.v1.TextEntity
-	(ConversationKind)(0),            // 120: stentor.v1.ConversationKind
-	(*Details)(nil),                  // 121: stentor.v1.Details
-	(*Permissions)(nil),              // 122: stentor.v1.Permissions
-	(Role)(0),                        // 123: stentor.v1.Role
-	(*Participant)(nil),              // 124: stentor.v1.Participant
-	(Restriction)(0),                 // 125: stentor.v1.Restriction
-	(*JoinLink)(nil),                 // 126: stentor.v1.JoinLink
-	(Permission)(0),                  // 127: stentor.v1.Permission
-	(*Refusal)(nil),                  // 128: stentor.v1.Refusal
-	(EncryptionMode)(0),              // 129: stentor.v1.EncryptionMode
-	(*Item)(nil),                     // 130: stentor.v1.Item
-	(*Conversation)(nil),             // 131: stentor.v1.Conversation
-	(*Event)(nil),                    // 132: stentor.v1.Event
-	(*Reaction)(nil),                 // 133: stentor.v1.Reaction
-	(*PollResult)(nil),               // 134: stentor.v1.PollResult
-	(*ConversationView)(nil),         // 135: stentor.v1.ConversationView
+	(*ListMutesRequest)(nil),         // 57: stentor.v1.ListMutesRequest
+	(*ListMutesResponse)(nil),        // 58: stentor.v1.ListMutesResponse
+	(*Mute)(nil),                     // 59: stentor.v1.Mute
+	(*CreateLinkRequest)(nil),        // 60: stentor.v1.CreateLinkRequest
+	(*CreateLinkResponse)(nil),       // 61: stentor.v1.CreateLinkResponse
+	(*ListLinksRequest)(nil),         // 62: stentor.v1.ListLinksRequest
+	(*ListLinksResponse)(nil),        // 63: stentor.v1.ListLinksResponse
+	(*RevokeLinkRequest)(nil),        // 64: stentor.v1.RevokeLinkRequest
+	(*JoinRequest)(nil),              // 65: stentor.v1.JoinRequest
+	(*JoinResponse)(nil),             // 66: stentor.v1.JoinResponse
+	(*ListApplicantsRequest)(nil),    // 67: stentor.v1.ListApplicantsRequest
+	(*ListApplicantsResponse)(nil),   // 68: stentor.v1.ListApplicantsResponse
+	(*Applicant)(nil),                // 69: stentor.v1.Applicant
+	(*AnswerApplicantRequest)(nil),   // 70: stentor.v1.AnswerApplicantRequest
+	(*ExplainRequest)(nil),           // 71: stentor.v1.ExplainRequest
+	(*ExplainResponse)(nil),          // 72: stentor.v1.ExplainResponse
+	(*Explanation)(nil),              // 73: stentor.v1.Explanation
+	(*Profile)(nil),                  // 74: stentor.v1.Profile
+	(*UpdateProfileRequest)(nil),     // 75: stentor.v1.UpdateProfileRequest
+	(*UpdateProfileResponse)(nil),    // 76: stentor.v1.UpdateProfileResponse
+	(*GetProfilesRequest)(nil),       // 77: stentor.v1.GetProfilesRequest
+	(*GetProfilesResponse)(nil),      // 78: stentor.v1.GetProfilesResponse
+	(*UserProfile)(nil),              // 79: stentor.v1.UserProfile
+	(*SetViewRequest)(nil),           // 80: stentor.v1.SetViewRequest
+	(*SetViewResponse)(nil),          // 81: stentor.v1.SetViewResponse
+	(*BlockRequest)(nil),             // 82: stentor.v1.BlockRequest
+	(*BlockResponse)(nil),            // 83: stentor.v1.BlockResponse
+	(*ListBlockedRequest)(nil),       // 84: stentor.v1.ListBlockedRequest
+	(*ListBlockedResponse)(nil),      // 85: stentor.v1.ListBlockedResponse
+	(*Welcome)(nil),                  // 86: stentor.v1.Welcome
+	(*Events)(nil),                   // 87: stentor.v1.Events
+	(*ConversationState)(nil),        // 88: stentor.v1.ConversationState
+	(*UpToDate)(nil),                 // 89: stentor.v1.UpToDate
+	(*StreamsDelayed)(nil),           // 90: stentor.v1.StreamsDelayed
+	(*Viewers)(nil),                  // 91: stentor.v1.Viewers
+	(*Skipped)(nil),                  // 92: stentor.v1.Skipped
+	(*Sent)(nil),                     // 93: stentor.v1.Sent
+	(*SendRefused)(nil),              // 94: stentor.v1.SendRefused
+	(*Response)(nil),                 // 95: stentor.v1.Response
+	(*HistoryResponse)(nil),          // 96: stentor.v1.HistoryResponse
+	(*Related)(nil),                  // 97: stentor.v1.Related
+	(*CreateResponse)(nil),           // 98: stentor.v1.CreateResponse
+	(*ParticipantResponse)(nil),      // 99: stentor.v1.ParticipantResponse
+	(*ListResponse)(nil),             // 100: stentor.v1.ListResponse
+	(*SendStateResponse)(nil),        // 101: stentor.v1.SendStateResponse
+	(*CursorsMoved)(nil),             // 102: stentor.v1.CursorsMoved
+	(*CursorRefused)(nil),            // 103: stentor.v1.CursorRefused
+	(*Signaled)(nil),                 // 104: stentor.v1.Signaled
+	(*SignalRefused)(nil),            // 105: stentor.v1.SignalRefused
+	(*Received)(nil),                 // 106: stentor.v1.Received
+	(*ReceivedPosition)(nil),         // 107: stentor.v1.ReceivedPosition
+	(*Expired)(nil),                  // 108: stentor.v1.Expired
+	(*PresenceChanged)(nil),          // 109: stentor.v1.PresenceChanged
+	(*ProfilesChanged)(nil),          // 110: stentor.v1.ProfilesChanged
+	(*ViewChanged)(nil),              // 111: stentor.v1.ViewChanged
+	(*ContactsChanged)(nil),          // 112: stentor.v1.ContactsChanged
+	(*GoAway)(nil),                   // 113: stentor.v1.GoAway
+	(*Fatal)(nil),                    // 114: stentor.v1.Fatal
+	(*Pong)(nil),                     // 115: stentor.v1.Pong
+	nil,                              // 116: stentor.v1.Send.FieldsEntry
+	nil,                              // 117: stentor.v1.CreateRequest.RolesEntry
+	nil,                              // 118: stentor.v1.EditRequest.FieldsEntry
+	nil,                              // 119: stentor.v1.ScheduledMessage.FieldsEntry
+	nil,                              // 120: stentor.v1.Profile.FieldsEntry
+	(EventKind)(0),                   // 121: stentor.v1.EventKind
+	(*TextEntity)(nil),               // 122: stentor.v1.TextEntity
+	(ConversationKind)(0),            // 123: stentor.v1.ConversationKind
+	(*Details)(nil),                  // 124: stentor.v1.Details
+	(*Permissions)(nil),              // 125: stentor.v1.Permissions
+	(Role)(0),                        // 126: stentor.v1.Role
+	(*Participant)(nil),              // 127: stentor.v1.Participant
+	(Restriction)(0),                 // 128: stentor.v1.Restriction
+	(*JoinLink)(nil),                 // 129: stentor.v1.JoinLink
+	(Permission)(0),                  // 130: stentor.v1.Permission
+	(*Refusal)(nil),                  // 131: stentor.v1.Refusal
+	(EncryptionMode)(0),              // 132: stentor.v1.EncryptionMode
+	(*Item)(nil),                     // 133: stentor.v1.Item
+	(*Conversation)(nil),             // 134: stentor.v1.Conversation
+	(*Event)(nil),                    // 135: stentor.v1.Event
+	(*Reaction)(nil),                 // 136: stentor.v1.Reaction
+	(*PollResult)(nil),               // 137: stentor.v1.PollResult
+	(*ConversationView)(nil),         // 138: stentor.v1.ConversationView
 }
 var file_stentor_v1_client_proto_depIdxs = []int32{
 	2,   // 0: stentor.v1.Resume.delivered:type_name -> stentor.v1.Cursor
-	118, // 1: stentor.v1.Send.kind:type_name -> stentor.v1.EventKind
-	119, // 2: stentor.v1.Send.entities:type_name -> stentor.v1.TextEntity
-	113, // 3: stentor.v1.Send.fields:type_name -> stentor.v1.Send.FieldsEntry
+	121, // 1: stentor.v1.Send.kind:type_name -> stentor.v1.EventKind
+	122, // 2: stentor.v1.Send.entities:type_name -> stentor.v1.TextEntity
+	116, // 3: stentor.v1.Send.fields:type_name -> stentor.v1.Send.FieldsEntry
 	8,   // 4: stentor.v1.SendRun.items:type_name -> stentor.v1.SendItem
-	118, // 5: stentor.v1.SendItem.kind:type_name -> stentor.v1.EventKind
+	121, // 5: stentor.v1.SendItem.kind:type_name -> stentor.v1.EventKind
 	2,   // 6: stentor.v1.MoveCursors.delivered:type_name -> stentor.v1.Cursor
 	2,   // 7: stentor.v1.MoveCursors.read:type_name -> stentor.v1.Cursor
 	23,  // 8: stentor.v1.Request.history:type_name -> stentor.v1.HistoryRequest
@@ -9493,21 +9727,21 @@ var file_stentor_v1_client_proto_depIdxs = []int32{
 	40,  // 26: stentor.v1.Request.unschedule:type_name -> stentor.v1.UnscheduleRequest
 	42,  // 27: stentor.v1.Request.scheduled:type_name -> stentor.v1.ListScheduledRequest
 	50,  // 28: stentor.v1.Request.participants:type_name -> stentor.v1.ListParticipantsRequest
-	72,  // 29: stentor.v1.Request.update_profile:type_name -> stentor.v1.UpdateProfileRequest
-	74,  // 30: stentor.v1.Request.get_profiles:type_name -> stentor.v1.GetProfilesRequest
-	77,  // 31: stentor.v1.Request.set_view:type_name -> stentor.v1.SetViewRequest
-	79,  // 32: stentor.v1.Request.block:type_name -> stentor.v1.BlockRequest
-	81,  // 33: stentor.v1.Request.list_blocked:type_name -> stentor.v1.ListBlockedRequest
+	75,  // 29: stentor.v1.Request.update_profile:type_name -> stentor.v1.UpdateProfileRequest
+	77,  // 30: stentor.v1.Request.get_profiles:type_name -> stentor.v1.GetProfilesRequest
+	80,  // 31: stentor.v1.Request.set_view:type_name -> stentor.v1.SetViewRequest
+	82,  // 32: stentor.v1.Request.block:type_name -> stentor.v1.BlockRequest
+	84,  // 33: stentor.v1.Request.list_blocked:type_name -> stentor.v1.ListBlockedRequest
 	52,  // 34: stentor.v1.Request.set_permissions:type_name -> stentor.v1.SetPermissionsRequest
 	53,  // 35: stentor.v1.Request.restrict:type_name -> stentor.v1.RestrictRequest
 	54,  // 36: stentor.v1.Request.list_bans:type_name -> stentor.v1.ListBansRequest
-	57,  // 37: stentor.v1.Request.create_link:type_name -> stentor.v1.CreateLinkRequest
-	59,  // 38: stentor.v1.Request.list_links:type_name -> stentor.v1.ListLinksRequest
-	61,  // 39: stentor.v1.Request.revoke_link:type_name -> stentor.v1.RevokeLinkRequest
-	62,  // 40: stentor.v1.Request.join:type_name -> stentor.v1.JoinRequest
-	64,  // 41: stentor.v1.Request.list_applicants:type_name -> stentor.v1.ListApplicantsRequest
-	67,  // 42: stentor.v1.Request.answer_applicant:type_name -> stentor.v1.AnswerApplicantRequest
-	68,  // 43: stentor.v1.Request.explain:type_name -> stentor.v1.ExplainRequest
+	60,  // 37: stentor.v1.Request.create_link:type_name -> stentor.v1.CreateLinkRequest
+	62,  // 38: stentor.v1.Request.list_links:type_name -> stentor.v1.ListLinksRequest
+	64,  // 39: stentor.v1.Request.revoke_link:type_name -> stentor.v1.RevokeLinkRequest
+	65,  // 40: stentor.v1.Request.join:type_name -> stentor.v1.JoinRequest
+	67,  // 41: stentor.v1.Request.list_applicants:type_name -> stentor.v1.ListApplicantsRequest
+	70,  // 42: stentor.v1.Request.answer_applicant:type_name -> stentor.v1.AnswerApplicantRequest
+	71,  // 43: stentor.v1.Request.explain:type_name -> stentor.v1.ExplainRequest
 	33,  // 44: stentor.v1.Request.read_thread:type_name -> stentor.v1.ReadThreadRequest
 	35,  // 45: stentor.v1.Request.count_receipts:type_name -> stentor.v1.CountReceiptsRequest
 	25,  // 46: stentor.v1.Request.change_role:type_name -> stentor.v1.ParticipantRequest
@@ -9515,90 +9749,91 @@ var file_stentor_v1_client_proto_depIdxs = []int32{
 	20,  // 48: stentor.v1.GetPresenceResponse.users:type_name -> stentor.v1.UserPresence
 	0,   // 49: stentor.v1.UserPresence.state:type_name -> stentor.v1.PresenceState
 	0,   // 50: stentor.v1.SetPresenceRequest.state:type_name -> stentor.v1.PresenceState
-	120, // 51: stentor.v1.CreateRequest.kind:type_name -> stentor.v1.ConversationKind
-	114, // 52: stentor.v1.CreateRequest.roles:type_name -> stentor.v1.CreateRequest.RolesEntry
-	121, // 53: stentor.v1.CreateRequest.details:type_name -> stentor.v1.Details
-	122, // 54: stentor.v1.CreateRequest.permissions:type_name -> stentor.v1.Permissions
-	123, // 55: stentor.v1.ParticipantRequest.role:type_name -> stentor.v1.Role
-	119, // 56: stentor.v1.EditRequest.entities:type_name -> stentor.v1.TextEntity
-	115, // 57: stentor.v1.EditRequest.fields:type_name -> stentor.v1.EditRequest.FieldsEntry
-	121, // 58: stentor.v1.UpdateRequest.details:type_name -> stentor.v1.Details
+	123, // 51: stentor.v1.CreateRequest.kind:type_name -> stentor.v1.ConversationKind
+	117, // 52: stentor.v1.CreateRequest.roles:type_name -> stentor.v1.CreateRequest.RolesEntry
+	124, // 53: stentor.v1.CreateRequest.details:type_name -> stentor.v1.Details
+	125, // 54: stentor.v1.CreateRequest.permissions:type_name -> stentor.v1.Permissions
+	126, // 55: stentor.v1.ParticipantRequest.role:type_name -> stentor.v1.Role
+	122, // 56: stentor.v1.EditRequest.entities:type_name -> stentor.v1.TextEntity
+	118, // 57: stentor.v1.EditRequest.fields:type_name -> stentor.v1.EditRequest.FieldsEntry
+	124, // 58: stentor.v1.UpdateRequest.details:type_name -> stentor.v1.Details
 	37,  // 59: stentor.v1.CountReceiptsResponse.counts:type_name -> stentor.v1.ReceiptCount
 	6,   // 60: stentor.v1.ScheduleRequest.message:type_name -> stentor.v1.Send
 	44,  // 61: stentor.v1.ListScheduledResponse.messages:type_name -> stentor.v1.ScheduledMessage
-	118, // 62: stentor.v1.ScheduledMessage.kind:type_name -> stentor.v1.EventKind
-	119, // 63: stentor.v1.ScheduledMessage.entities:type_name -> stentor.v1.TextEntity
-	116, // 64: stentor.v1.ScheduledMessage.fields:type_name -> stentor.v1.ScheduledMessage.FieldsEntry
-	124, // 65: stentor.v1.ListParticipantsResponse.participants:type_name -> stentor.v1.Participant
-	122, // 66: stentor.v1.SetPermissionsRequest.permissions:type_name -> stentor.v1.Permissions
-	125, // 67: stentor.v1.RestrictRequest.restriction:type_name -> stentor.v1.Restriction
+	121, // 62: stentor.v1.ScheduledMessage.kind:type_name -> stentor.v1.EventKind
+	122, // 63: stentor.v1.ScheduledMessage.entities:type_name -> stentor.v1.TextEntity
+	119, // 64: stentor.v1.ScheduledMessage.fields:type_name -> stentor.v1.ScheduledMessage.FieldsEntry
+	127, // 65: stentor.v1.ListParticipantsResponse.participants:type_name -> stentor.v1.Participant
+	125, // 66: stentor.v1.SetPermissionsRequest.permissions:type_name -> stentor.v1.Permissions
+	128, // 67: stentor.v1.RestrictRequest.restriction:type_name -> stentor.v1.Restriction
 	56,  // 68: stentor.v1.ListBansResponse.bans:type_name -> stentor.v1.Ban
-	126, // 69: stentor.v1.CreateLinkResponse.link:type_name -> stentor.v1.JoinLink
-	126, // 70: stentor.v1.ListLinksResponse.links:type_name -> stentor.v1.JoinLink
-	66,  // 71: stentor.v1.ListApplicantsResponse.applicants:type_name -> stentor.v1.Applicant
-	123, // 72: stentor.v1.ExplainResponse.role:type_name -> stentor.v1.Role
-	70,  // 73: stentor.v1.ExplainResponse.explanations:type_name -> stentor.v1.Explanation
-	127, // 74: stentor.v1.Explanation.permission:type_name -> stentor.v1.Permission
-	123, // 75: stentor.v1.Explanation.needed:type_name -> stentor.v1.Role
-	128, // 76: stentor.v1.Explanation.refusal:type_name -> stentor.v1.Refusal
-	117, // 77: stentor.v1.Profile.fields:type_name -> stentor.v1.Profile.FieldsEntry
-	71,  // 78: stentor.v1.UpdateProfileRequest.profile:type_name -> stentor.v1.Profile
-	76,  // 79: stentor.v1.GetProfilesResponse.profiles:type_name -> stentor.v1.UserProfile
-	71,  // 80: stentor.v1.UserProfile.profile:type_name -> stentor.v1.Profile
-	129, // 81: stentor.v1.Welcome.encryption:type_name -> stentor.v1.EncryptionMode
-	130, // 82: stentor.v1.Events.items:type_name -> stentor.v1.Item
-	128, // 83: stentor.v1.ConversationState.refusal:type_name -> stentor.v1.Refusal
-	104, // 84: stentor.v1.ConversationState.told:type_name -> stentor.v1.ReceivedPosition
-	128, // 85: stentor.v1.SendRefused.refusal:type_name -> stentor.v1.Refusal
-	128, // 86: stentor.v1.Response.refusal:type_name -> stentor.v1.Refusal
-	93,  // 87: stentor.v1.Response.history:type_name -> stentor.v1.HistoryResponse
-	95,  // 88: stentor.v1.Response.create:type_name -> stentor.v1.CreateResponse
-	96,  // 89: stentor.v1.Response.participant:type_name -> stentor.v1.ParticipantResponse
-	131, // 90: stentor.v1.Response.show:type_name -> stentor.v1.Conversation
-	97,  // 91: stentor.v1.Response.list:type_name -> stentor.v1.ListResponse
-	98,  // 92: stentor.v1.Response.send_state:type_name -> stentor.v1.SendStateResponse
-	19,  // 93: stentor.v1.Response.presence:type_name -> stentor.v1.GetPresenceResponse
-	22,  // 94: stentor.v1.Response.presence_set:type_name -> stentor.v1.SetPresenceResponse
-	46,  // 95: stentor.v1.Response.related:type_name -> stentor.v1.RelateResponse
-	45,  // 96: stentor.v1.Response.updated:type_name -> stentor.v1.UpdateResponse
-	39,  // 97: stentor.v1.Response.scheduled:type_name -> stentor.v1.ScheduleResponse
-	41,  // 98: stentor.v1.Response.unscheduled:type_name -> stentor.v1.UnscheduleResponse
-	43,  // 99: stentor.v1.Response.scheduled_messages:type_name -> stentor.v1.ListScheduledResponse
-	51,  // 100: stentor.v1.Response.participants:type_name -> stentor.v1.ListParticipantsResponse
-	73,  // 101: stentor.v1.Response.profile_updated:type_name -> stentor.v1.UpdateProfileResponse
-	75,  // 102: stentor.v1.Response.profiles:type_name -> stentor.v1.GetProfilesResponse
-	78,  // 103: stentor.v1.Response.view_set:type_name -> stentor.v1.SetViewResponse
-	80,  // 104: stentor.v1.Response.block_set:type_name -> stentor.v1.BlockResponse
-	82,  // 105: stentor.v1.Response.blocked:type_name -> stentor.v1.ListBlockedResponse
-	55,  // 106: stentor.v1.Response.bans:type_name -> stentor.v1.ListBansResponse
-	58,  // 107: stentor.v1.Response.link:type_name -> stentor.v1.CreateLinkResponse
-	60,  // 108: stentor.v1.Response.links:type_name -> stentor.v1.ListLinksResponse
-	63,  // 109: stentor.v1.Response.joined:type_name -> stentor.v1.JoinResponse
-	65,  // 110: stentor.v1.Response.applicants:type_name -> stentor.v1.ListApplicantsResponse
-	69,  // 111: stentor.v1.Response.explained:type_name -> stentor.v1.ExplainResponse
-	34,  // 112: stentor.v1.Response.thread_read:type_name -> stentor.v1.ReadThreadResponse
-	36,  // 113: stentor.v1.Response.receipts:type_name -> stentor.v1.CountReceiptsResponse
-	130, // 114: stentor.v1.HistoryResponse.items:type_name -> stentor.v1.Item
-	132, // 115: stentor.v1.HistoryResponse.events:type_name -> stentor.v1.Event
-	94,  // 116: stentor.v1.HistoryResponse.related:type_name -> stentor.v1.Related
-	133, // 117: stentor.v1.Related.reactions:type_name -> stentor.v1.Reaction
-	134, // 118: stentor.v1.Related.poll:type_name -> stentor.v1.PollResult
-	131, // 119: stentor.v1.ListResponse.conversations:type_name -> stentor.v1.Conversation
-	2,   // 120: stentor.v1.CursorsMoved.delivered:type_name -> stentor.v1.Cursor
-	2,   // 121: stentor.v1.CursorsMoved.read:type_name -> stentor.v1.Cursor
-	100, // 122: stentor.v1.CursorsMoved.refused:type_name -> stentor.v1.CursorRefused
-	128, // 123: stentor.v1.CursorRefused.refusal:type_name -> stentor.v1.Refusal
-	128, // 124: stentor.v1.SignalRefused.refusal:type_name -> stentor.v1.Refusal
-	104, // 125: stentor.v1.Received.positions:type_name -> stentor.v1.ReceivedPosition
-	20,  // 126: stentor.v1.PresenceChanged.users:type_name -> stentor.v1.UserPresence
-	135, // 127: stentor.v1.ViewChanged.view:type_name -> stentor.v1.ConversationView
-	128, // 128: stentor.v1.Fatal.refusal:type_name -> stentor.v1.Refusal
-	123, // 129: stentor.v1.CreateRequest.RolesEntry.value:type_name -> stentor.v1.Role
-	130, // [130:130] is the sub-list for method output_type
-	130, // [130:130] is the sub-list for method input_type
-	130, // [130:130] is the sub-list for extension type_name
-	130, // [130:130] is the sub-list for extension extendee
-	0,   // [0:130] is the sub-list for field type_name
+	59,  // 69: stentor.v1.ListMutesResponse.mutes:type_name -> stentor.v1.Mute
+	129, // 70: stentor.v1.CreateLinkResponse.link:type_name -> stentor.v1.JoinLink
+	129, // 71: stentor.v1.ListLinksResponse.links:type_name -> stentor.v1.JoinLink
+	69,  // 72: stentor.v1.ListApplicantsResponse.applicants:type_name -> stentor.v1.Applicant
+	126, // 73: stentor.v1.ExplainResponse.role:type_name -> stentor.v1.Role
+	73,  // 74: stentor.v1.ExplainResponse.explanations:type_name -> stentor.v1.Explanation
+	130, // 75: stentor.v1.Explanation.permission:type_name -> stentor.v1.Permission
+	126, // 76: stentor.v1.Explanation.needed:type_name -> stentor.v1.Role
+	131, // 77: stentor.v1.Explanation.refusal:type_name -> stentor.v1.Refusal
+	120, // 78: stentor.v1.Profile.fields:type_name -> stentor.v1.Profile.FieldsEntry
+	74,  // 79: stentor.v1.UpdateProfileRequest.profile:type_name -> stentor.v1.Profile
+	79,  // 80: stentor.v1.GetProfilesResponse.profiles:type_name -> stentor.v1.UserProfile
+	74,  // 81: stentor.v1.UserProfile.profile:type_name -> stentor.v1.Profile
+	132, // 82: stentor.v1.Welcome.encryption:type_name -> stentor.v1.EncryptionMode
+	133, // 83: stentor.v1.Events.items:type_name -> stentor.v1.Item
+	131, // 84: stentor.v1.ConversationState.refusal:type_name -> stentor.v1.Refusal
+	107, // 85: stentor.v1.ConversationState.told:type_name -> stentor.v1.ReceivedPosition
+	131, // 86: stentor.v1.SendRefused.refusal:type_name -> stentor.v1.Refusal
+	131, // 87: stentor.v1.Response.refusal:type_name -> stentor.v1.Refusal
+	96,  // 88: stentor.v1.Response.history:type_name -> stentor.v1.HistoryResponse
+	98,  // 89: stentor.v1.Response.create:type_name -> stentor.v1.CreateResponse
+	99,  // 90: stentor.v1.Response.participant:type_name -> stentor.v1.ParticipantResponse
+	134, // 91: stentor.v1.Response.show:type_name -> stentor.v1.Conversation
+	100, // 92: stentor.v1.Response.list:type_name -> stentor.v1.ListResponse
+	101, // 93: stentor.v1.Response.send_state:type_name -> stentor.v1.SendStateResponse
+	19,  // 94: stentor.v1.Response.presence:type_name -> stentor.v1.GetPresenceResponse
+	22,  // 95: stentor.v1.Response.presence_set:type_name -> stentor.v1.SetPresenceResponse
+	46,  // 96: stentor.v1.Response.related:type_name -> stentor.v1.RelateResponse
+	45,  // 97: stentor.v1.Response.updated:type_name -> stentor.v1.UpdateResponse
+	39,  // 98: stentor.v1.Response.scheduled:type_name -> stentor.v1.ScheduleResponse
+	41,  // 99: stentor.v1.Response.unscheduled:type_name -> stentor.v1.UnscheduleResponse
+	43,  // 100: stentor.v1.Response.scheduled_messages:type_name -> stentor.v1.ListScheduledResponse
+	51,  // 101: stentor.v1.Response.participants:type_name -> stentor.v1.ListParticipantsResponse
+	76,  // 102: stentor.v1.Response.profile_updated:type_name -> stentor.v1.UpdateProfileResponse
+	78,  // 103: stentor.v1.Response.profiles:type_name -> stentor.v1.GetProfilesResponse
+	81,  // 104: stentor.v1.Response.view_set:type_name -> stentor.v1.SetViewResponse
+	83,  // 105: stentor.v1.Response.block_set:type_name -> stentor.v1.BlockResponse
+	85,  // 106: stentor.v1.Response.blocked:type_name -> stentor.v1.ListBlockedResponse
+	55,  // 107: stentor.v1.Response.bans:type_name -> stentor.v1.ListBansResponse
+	61,  // 108: stentor.v1.Response.link:type_name -> stentor.v1.CreateLinkResponse
+	63,  // 109: stentor.v1.Response.links:type_name -> stentor.v1.ListLinksResponse
+	66,  // 110: stentor.v1.Response.joined:type_name -> stentor.v1.JoinResponse
+	68,  // 111: stentor.v1.Response.applicants:type_name -> stentor.v1.ListApplicantsResponse
+	72,  // 112: stentor.v1.Response.explained:type_name -> stentor.v1.ExplainResponse
+	34,  // 113: stentor.v1.Response.thread_read:type_name -> stentor.v1.ReadThreadResponse
+	36,  // 114: stentor.v1.Response.receipts:type_name -> stentor.v1.CountReceiptsResponse
+	133, // 115: stentor.v1.HistoryResponse.items:type_name -> stentor.v1.Item
+	135, // 116: stentor.v1.HistoryResponse.events:type_name -> stentor.v1.Event
+	97,  // 117: stentor.v1.HistoryResponse.related:type_name -> stentor.v1.Related
+	136, // 118: stentor.v1.Related.reactions:type_name -> stentor.v1.Reaction
+	137, // 119: stentor.v1.Related.poll:type_name -> stentor.v1.PollResult
+	134, // 120: stentor.v1.ListResponse.conversations:type_name -> stentor.v1.Conversation
+	2,   // 121: stentor.v1.CursorsMoved.delivered:type_name -> stentor.v1.Cursor
+	2,   // 122: stentor.v1.CursorsMoved.read:type_name -> stentor.v1.Cursor
+	103, // 123: stentor.v1.CursorsMoved.refused:type_name -> stentor.v1.CursorRefused
+	131, // 124: stentor.v1.CursorRefused.refusal:type_name -> stentor.v1.Refusal
+	131, // 125: stentor.v1.SignalRefused.refusal:type_name -> stentor.v1.Refusal
+	107, // 126: stentor.v1.Received.positions:type_name -> stentor.v1.ReceivedPosition
+	20,  // 127: stentor.v1.PresenceChanged.users:type_name -> stentor.v1.UserPresence
+	138, // 128: stentor.v1.ViewChanged.view:type_name -> stentor.v1.ConversationView
+	131, // 129: stentor.v1.Fatal.refusal:type_name -> stentor.v1.Refusal
+	126, // 130: stentor.v1.CreateRequest.RolesEntry.value:type_name -> stentor.v1.Role
+	131, // [131:131] is the sub-list for method output_type
+	131, // [131:131] is the sub-list for method input_type
+	131, // [131:131] is the sub-list for extension type_name
+	131, // [131:131] is the sub-list for extension extendee
+	0,   // [0:131] is the sub-list for field type_name
 }
 
 func init() { file_stentor_v1_client_proto_init() }
@@ -9607,6 +9842,7 @@ func file_stentor_v1_client_proto_init() {
 		return
 	}
 	file_stentor_v1_event_proto_init()
+	file_stentor_v1_client_proto_msgTypes[2].OneofWrappers = []any{}
 	file_stentor_v1_client_proto_msgTypes[5].OneofWrappers = []any{}
 	file_stentor_v1_client_proto_msgTypes[15].OneofWrappers = []any{
 		(*Request_History)(nil),
@@ -9658,10 +9894,10 @@ func file_stentor_v1_client_proto_init() {
 	file_stentor_v1_client_proto_msgTypes[31].OneofWrappers = []any{}
 	file_stentor_v1_client_proto_msgTypes[47].OneofWrappers = []any{}
 	file_stentor_v1_client_proto_msgTypes[51].OneofWrappers = []any{}
-	file_stentor_v1_client_proto_msgTypes[70].OneofWrappers = []any{}
-	file_stentor_v1_client_proto_msgTypes[76].OneofWrappers = []any{}
-	file_stentor_v1_client_proto_msgTypes[84].OneofWrappers = []any{}
-	file_stentor_v1_client_proto_msgTypes[91].OneofWrappers = []any{
+	file_stentor_v1_client_proto_msgTypes[73].OneofWrappers = []any{}
+	file_stentor_v1_client_proto_msgTypes[79].OneofWrappers = []any{}
+	file_stentor_v1_client_proto_msgTypes[87].OneofWrappers = []any{}
+	file_stentor_v1_client_proto_msgTypes[94].OneofWrappers = []any{
 		(*Response_Refusal)(nil),
 		(*Response_History)(nil),
 		(*Response_Create)(nil),
@@ -9692,14 +9928,14 @@ func file_stentor_v1_client_proto_init() {
 		(*Response_Receipts)(nil),
 		(*Response_Rpc)(nil),
 	}
-	file_stentor_v1_client_proto_msgTypes[92].OneofWrappers = []any{}
+	file_stentor_v1_client_proto_msgTypes[95].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_stentor_v1_client_proto_rawDesc), len(file_stentor_v1_client_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   117,
+			NumMessages:   120,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -219,6 +219,18 @@ class AsyncConversations:
         """The `bans` of all pages of `list_bans`."""
         return (item async for page in self.list_bans_pages(request, timeout=timeout) for item in page.bans)
 
+    async def list_mutes(self, request: v1.ListMutesRequest | None = None, *, timeout: float | None = None) -> v1.ListMutesResponse:
+        """Lists the muted users, with the viewers of a live room. Allowed for admins and owners (PERMISSION_DENIED)."""
+        return await self._client._call(Method("/stentor.v1.Conversations/ListMutes", v1.RETRY_READ, v1.ListMutesRequest, v1.ListMutesResponse), request, timeout)
+
+    def list_mutes_pages(self, request: v1.ListMutesRequest | None = None, *, timeout: float | None = None) -> AsyncIterator[v1.ListMutesResponse]:
+        """Each response of `list_mutes`, up to the last page."""
+        return self._client._pages(Method("/stentor.v1.Conversations/ListMutes", v1.RETRY_READ, v1.ListMutesRequest, v1.ListMutesResponse), request, timeout)
+
+    def list_mutes_all(self, request: v1.ListMutesRequest | None = None, *, timeout: float | None = None) -> AsyncIterator[v1.Mute]:
+        """The `mutes` of all pages of `list_mutes`."""
+        return (item async for page in self.list_mutes_pages(request, timeout=timeout) for item in page.mutes)
+
     async def create_link(self, request: v1.CreateLinkRequest | None = None, *, timeout: float | None = None) -> v1.CreateLinkResponse:
         """Creates a join link. Creating, listing and revoking links need the invite permission (PERMISSION_DENIED).
         TOO_MANY_LINKS above 100."""
@@ -480,6 +492,12 @@ class AsyncUsers:
         it ends: repeat the call after a reconnect. Refused with TOO_MANY_PARTICIPANTS above 100 users, and with
         NOT_BUILT below apply level 5."""
         return await self._client._call(Method("/stentor.v1.Users/WatchProfiles", v1.RETRY_READ, v1.WatchProfilesRequest, v1.WatchProfilesResponse), request, timeout)
+
+    async def renew_token(self, request: v1.RenewTokenRequest | None = None, *, timeout: float | None = None) -> v1.RenewTokenResponse:
+        """Replaces the token of a device's connection, so that the session outlives the old one. Needs that connection
+        (MALFORMED). Refused as a Hello with this token would be, and with PERMISSION_DENIED if it has another app,
+        user, device, kind of device or other rights. The session then continues with its old token."""
+        return await self._client._call(Method("/stentor.v1.Users/RenewToken", v1.RETRY_IDEMPOTENT, v1.RenewTokenRequest, v1.RenewTokenResponse), request, timeout)
 
     async def search(self, request: v1.SearchUsersRequest | None = None, *, timeout: float | None = None) -> v1.SearchUsersResponse:
         """Searches the directory: finds users of the caller's app by name or id. The directory has the users who have a
@@ -1401,6 +1419,18 @@ class AsyncBots:
         """Shows the text of an answer so far. A message with the field `stentor.stream` ends it. Connected devices get
         a signal of type application/vnd.stentor.stream+json with the body {\"stream\":…, \"text\":…}."""
         return await self._client._call(Method("/stentor.v1.Bots/StreamText", v1.RETRY_IDEMPOTENT, v1.StreamTextRequest, v1.StreamTextResponse), request, timeout)
+
+    async def append_text(self, request: v1.AppendTextRequest | None = None, *, timeout: float | None = None) -> v1.AppendTextResponse:
+        """Adds a part to an answer that grows. It ends as in StreamText. Connected devices get a signal of type
+        text/vnd.stentor.part. Its body is the offset in decimal digits, a space, the stream's id, a line feed, and
+        the text. The conversation's leader holds the answer in memory until 30 s after its last part. Refused with
+        BODY_TOO_LARGE if the part exceeds 16,000 bytes or the answer the size of a message, with OVERLOADED if the
+        app's answers fill their memory, and with NOT_BUILT below apply level 6."""
+        return await self._client._call(Method("/stentor.v1.Bots/AppendText", v1.RETRY_IDEMPOTENT, v1.AppendTextRequest, v1.AppendTextResponse), request, timeout)
+
+    async def get_text(self, request: v1.GetTextRequest | None = None, *, timeout: float | None = None) -> v1.GetTextResponse:
+        """Returns an answer of AppendText so far, to a participant who has missed parts."""
+        return await self._client._call(Method("/stentor.v1.Bots/GetText", v1.RETRY_READ, v1.GetTextRequest, v1.GetTextResponse), request, timeout)
 
     async def resolve_number(self, request: v1.ResolveNumberRequest | None = None, *, timeout: float | None = None) -> v1.ResolveNumberResponse:
         """Returns the conversation or the user that a number stands for. Telegram's Bot API names users and chats by

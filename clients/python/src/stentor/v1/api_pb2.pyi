@@ -491,16 +491,27 @@ class PreviewResponse(_message.Message):
     def __init__(self, moves: _Optional[_Iterable[_Union[Move, _Mapping]]] = ..., under_way: _Optional[_Iterable[int]] = ..., leaders: _Optional[_Iterable[_Union[Move, _Mapping]]] = ...) -> None: ...
 
 class FindConversationsRequest(_message.Message):
-    __slots__ = ("prefix", "after", "limit", "allow_partial")
+    __slots__ = ("prefix", "fields", "with_fields", "after", "limit", "allow_partial")
+    class FieldsEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
     PREFIX_FIELD_NUMBER: _ClassVar[int]
+    FIELDS_FIELD_NUMBER: _ClassVar[int]
+    WITH_FIELDS_FIELD_NUMBER: _ClassVar[int]
     AFTER_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     ALLOW_PARTIAL_FIELD_NUMBER: _ClassVar[int]
     prefix: str
+    fields: _containers.ScalarMap[str, str]
+    with_fields: bool
     after: str
     limit: int
     allow_partial: bool
-    def __init__(self, prefix: _Optional[str] = ..., after: _Optional[str] = ..., limit: _Optional[int] = ..., allow_partial: bool = ...) -> None: ...
+    def __init__(self, prefix: _Optional[str] = ..., fields: _Optional[_Mapping[str, str]] = ..., with_fields: bool = ..., after: _Optional[str] = ..., limit: _Optional[int] = ..., allow_partial: bool = ...) -> None: ...
 
 class FindConversationsResponse(_message.Message):
     __slots__ = ("conversations", "next", "partial")
@@ -1905,7 +1916,7 @@ class PinnedMessage(_message.Message):
     def __init__(self, seq: _Optional[int] = ..., hidden: bool = ...) -> None: ...
 
 class InboxRequest(_message.Message):
-    __slots__ = ("requests", "after", "limit", "archived", "unread", "favourites", "spaces", "conversations", "allow_partial")
+    __slots__ = ("requests", "after", "limit", "archived", "unread", "favourites", "spaces", "with_fields", "conversations", "allow_partial")
     REQUESTS_FIELD_NUMBER: _ClassVar[int]
     AFTER_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
@@ -1913,6 +1924,7 @@ class InboxRequest(_message.Message):
     UNREAD_FIELD_NUMBER: _ClassVar[int]
     FAVOURITES_FIELD_NUMBER: _ClassVar[int]
     SPACES_FIELD_NUMBER: _ClassVar[int]
+    WITH_FIELDS_FIELD_NUMBER: _ClassVar[int]
     CONVERSATIONS_FIELD_NUMBER: _ClassVar[int]
     ALLOW_PARTIAL_FIELD_NUMBER: _ClassVar[int]
     requests: bool
@@ -1922,9 +1934,10 @@ class InboxRequest(_message.Message):
     unread: bool
     favourites: bool
     spaces: bool
+    with_fields: bool
     conversations: _containers.RepeatedScalarFieldContainer[str]
     allow_partial: bool
-    def __init__(self, requests: bool = ..., after: _Optional[str] = ..., limit: _Optional[int] = ..., archived: bool = ..., unread: bool = ..., favourites: bool = ..., spaces: bool = ..., conversations: _Optional[_Iterable[str]] = ..., allow_partial: bool = ...) -> None: ...
+    def __init__(self, requests: bool = ..., after: _Optional[str] = ..., limit: _Optional[int] = ..., archived: bool = ..., unread: bool = ..., favourites: bool = ..., spaces: bool = ..., with_fields: bool = ..., conversations: _Optional[_Iterable[str]] = ..., allow_partial: bool = ...) -> None: ...
 
 class InboxResponse(_message.Message):
     __slots__ = ("entries", "next", "unread", "partial")
@@ -2185,6 +2198,18 @@ class WatchProfilesResponse(_message.Message):
     left: _containers.RepeatedScalarFieldContainer[str]
     partial: bool
     def __init__(self, profiles: _Optional[_Iterable[_Union[_client_pb2.UserProfile, _Mapping]]] = ..., left: _Optional[_Iterable[str]] = ..., partial: bool = ...) -> None: ...
+
+class RenewTokenRequest(_message.Message):
+    __slots__ = ("token",)
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
+    token: str
+    def __init__(self, token: _Optional[str] = ...) -> None: ...
+
+class RenewTokenResponse(_message.Message):
+    __slots__ = ("expires_ms",)
+    EXPIRES_MS_FIELD_NUMBER: _ClassVar[int]
+    expires_ms: int
+    def __init__(self, expires_ms: _Optional[int] = ...) -> None: ...
 
 class SetUserAvatarRequest(_message.Message):
     __slots__ = ("user", "image")
@@ -4512,6 +4537,44 @@ class StreamTextRequest(_message.Message):
 class StreamTextResponse(_message.Message):
     __slots__ = ()
     def __init__(self) -> None: ...
+
+class AppendTextRequest(_message.Message):
+    __slots__ = ("conversation", "stream", "offset", "text")
+    CONVERSATION_FIELD_NUMBER: _ClassVar[int]
+    STREAM_FIELD_NUMBER: _ClassVar[int]
+    OFFSET_FIELD_NUMBER: _ClassVar[int]
+    TEXT_FIELD_NUMBER: _ClassVar[int]
+    conversation: str
+    stream: str
+    offset: int
+    text: str
+    def __init__(self, conversation: _Optional[str] = ..., stream: _Optional[str] = ..., offset: _Optional[int] = ..., text: _Optional[str] = ...) -> None: ...
+
+class AppendTextResponse(_message.Message):
+    __slots__ = ("length",)
+    LENGTH_FIELD_NUMBER: _ClassVar[int]
+    length: int
+    def __init__(self, length: _Optional[int] = ...) -> None: ...
+
+class GetTextRequest(_message.Message):
+    __slots__ = ("conversation", "user", "stream", "offset")
+    CONVERSATION_FIELD_NUMBER: _ClassVar[int]
+    USER_FIELD_NUMBER: _ClassVar[int]
+    STREAM_FIELD_NUMBER: _ClassVar[int]
+    OFFSET_FIELD_NUMBER: _ClassVar[int]
+    conversation: str
+    user: str
+    stream: str
+    offset: int
+    def __init__(self, conversation: _Optional[str] = ..., user: _Optional[str] = ..., stream: _Optional[str] = ..., offset: _Optional[int] = ...) -> None: ...
+
+class GetTextResponse(_message.Message):
+    __slots__ = ("text", "length")
+    TEXT_FIELD_NUMBER: _ClassVar[int]
+    LENGTH_FIELD_NUMBER: _ClassVar[int]
+    text: str
+    length: int
+    def __init__(self, text: _Optional[str] = ..., length: _Optional[int] = ...) -> None: ...
 
 class ResolveNumberRequest(_message.Message):
     __slots__ = ("number",)

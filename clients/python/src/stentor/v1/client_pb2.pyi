@@ -58,18 +58,22 @@ class Cursor(_message.Message):
     def __init__(self, conversation: _Optional[str] = ..., seq: _Optional[int] = ...) -> None: ...
 
 class Resume(_message.Message):
-    __slots__ = ("delivered", "only_listed", "user_seq", "credit_bytes", "with_contacts")
+    __slots__ = ("delivered", "only_listed", "user_seq", "credit_bytes", "with_contacts", "skip_history", "max_backlog")
     DELIVERED_FIELD_NUMBER: _ClassVar[int]
     ONLY_LISTED_FIELD_NUMBER: _ClassVar[int]
     USER_SEQ_FIELD_NUMBER: _ClassVar[int]
     CREDIT_BYTES_FIELD_NUMBER: _ClassVar[int]
     WITH_CONTACTS_FIELD_NUMBER: _ClassVar[int]
+    SKIP_HISTORY_FIELD_NUMBER: _ClassVar[int]
+    MAX_BACKLOG_FIELD_NUMBER: _ClassVar[int]
     delivered: _containers.RepeatedCompositeFieldContainer[Cursor]
     only_listed: bool
     user_seq: int
     credit_bytes: int
     with_contacts: bool
-    def __init__(self, delivered: _Optional[_Iterable[_Union[Cursor, _Mapping]]] = ..., only_listed: bool = ..., user_seq: _Optional[int] = ..., credit_bytes: _Optional[int] = ..., with_contacts: bool = ...) -> None: ...
+    skip_history: bool
+    max_backlog: int
+    def __init__(self, delivered: _Optional[_Iterable[_Union[Cursor, _Mapping]]] = ..., only_listed: bool = ..., user_seq: _Optional[int] = ..., credit_bytes: _Optional[int] = ..., with_contacts: bool = ..., skip_history: bool = ..., max_backlog: _Optional[int] = ...) -> None: ...
 
 class Subscribe(_message.Message):
     __slots__ = ("conversation", "after_seq", "from_head")
@@ -371,7 +375,7 @@ class SetPresenceResponse(_message.Message):
     def __init__(self) -> None: ...
 
 class HistoryRequest(_message.Message):
-    __slots__ = ("conversation", "after_seq", "before_seq", "limit", "linearizable", "at_least_seq", "with_deleted", "with_erasures", "held", "thread", "messages_only", "around_ms", "seqs")
+    __slots__ = ("conversation", "after_seq", "before_seq", "limit", "linearizable", "at_least_seq", "with_deleted", "with_erasures", "held", "thread", "messages_only", "around_ms", "seqs", "folded", "without_thread_replies")
     CONVERSATION_FIELD_NUMBER: _ClassVar[int]
     AFTER_SEQ_FIELD_NUMBER: _ClassVar[int]
     BEFORE_SEQ_FIELD_NUMBER: _ClassVar[int]
@@ -385,6 +389,8 @@ class HistoryRequest(_message.Message):
     MESSAGES_ONLY_FIELD_NUMBER: _ClassVar[int]
     AROUND_MS_FIELD_NUMBER: _ClassVar[int]
     SEQS_FIELD_NUMBER: _ClassVar[int]
+    FOLDED_FIELD_NUMBER: _ClassVar[int]
+    WITHOUT_THREAD_REPLIES_FIELD_NUMBER: _ClassVar[int]
     conversation: str
     after_seq: int
     before_seq: int
@@ -398,7 +404,9 @@ class HistoryRequest(_message.Message):
     messages_only: bool
     around_ms: int
     seqs: _containers.RepeatedScalarFieldContainer[int]
-    def __init__(self, conversation: _Optional[str] = ..., after_seq: _Optional[int] = ..., before_seq: _Optional[int] = ..., limit: _Optional[int] = ..., linearizable: bool = ..., at_least_seq: _Optional[int] = ..., with_deleted: bool = ..., with_erasures: bool = ..., held: bool = ..., thread: _Optional[int] = ..., messages_only: bool = ..., around_ms: _Optional[int] = ..., seqs: _Optional[_Iterable[int]] = ...) -> None: ...
+    folded: bool
+    without_thread_replies: bool
+    def __init__(self, conversation: _Optional[str] = ..., after_seq: _Optional[int] = ..., before_seq: _Optional[int] = ..., limit: _Optional[int] = ..., linearizable: bool = ..., at_least_seq: _Optional[int] = ..., with_deleted: bool = ..., with_erasures: bool = ..., held: bool = ..., thread: _Optional[int] = ..., messages_only: bool = ..., around_ms: _Optional[int] = ..., seqs: _Optional[_Iterable[int]] = ..., folded: bool = ..., without_thread_replies: bool = ...) -> None: ...
 
 class CreateRequest(_message.Message):
     __slots__ = ("conversation", "kind", "participants", "history_full", "client_id", "first_try_ms", "without_caller", "roles", "details", "permissions", "conceal_subscribers", "encrypted")
@@ -712,18 +720,20 @@ class ShowRequest(_message.Message):
     def __init__(self, conversation: _Optional[str] = ..., linearizable: bool = ...) -> None: ...
 
 class ListRequest(_message.Message):
-    __slots__ = ("after", "limit", "archived", "request", "allow_partial")
+    __slots__ = ("after", "limit", "archived", "request", "with_fields", "allow_partial")
     AFTER_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     ARCHIVED_FIELD_NUMBER: _ClassVar[int]
     REQUEST_FIELD_NUMBER: _ClassVar[int]
+    WITH_FIELDS_FIELD_NUMBER: _ClassVar[int]
     ALLOW_PARTIAL_FIELD_NUMBER: _ClassVar[int]
     after: str
     limit: int
     archived: bool
     request: bool
+    with_fields: bool
     allow_partial: bool
-    def __init__(self, after: _Optional[str] = ..., limit: _Optional[int] = ..., archived: bool = ..., request: bool = ..., allow_partial: bool = ...) -> None: ...
+    def __init__(self, after: _Optional[str] = ..., limit: _Optional[int] = ..., archived: bool = ..., request: bool = ..., with_fields: bool = ..., allow_partial: bool = ...) -> None: ...
 
 class SendStateRequest(_message.Message):
     __slots__ = ("conversation",)
@@ -806,6 +816,32 @@ class Ban(_message.Message):
     until_ms: int
     by: str
     def __init__(self, user: _Optional[str] = ..., since_ms: _Optional[int] = ..., until_ms: _Optional[int] = ..., by: _Optional[str] = ...) -> None: ...
+
+class ListMutesRequest(_message.Message):
+    __slots__ = ("conversation", "after", "limit")
+    CONVERSATION_FIELD_NUMBER: _ClassVar[int]
+    AFTER_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    conversation: str
+    after: str
+    limit: int
+    def __init__(self, conversation: _Optional[str] = ..., after: _Optional[str] = ..., limit: _Optional[int] = ...) -> None: ...
+
+class ListMutesResponse(_message.Message):
+    __slots__ = ("mutes", "next")
+    MUTES_FIELD_NUMBER: _ClassVar[int]
+    NEXT_FIELD_NUMBER: _ClassVar[int]
+    mutes: _containers.RepeatedCompositeFieldContainer[Mute]
+    next: str
+    def __init__(self, mutes: _Optional[_Iterable[_Union[Mute, _Mapping]]] = ..., next: _Optional[str] = ...) -> None: ...
+
+class Mute(_message.Message):
+    __slots__ = ("user", "until_ms")
+    USER_FIELD_NUMBER: _ClassVar[int]
+    UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
+    user: str
+    until_ms: int
+    def __init__(self, user: _Optional[str] = ..., until_ms: _Optional[int] = ...) -> None: ...
 
 class CreateLinkRequest(_message.Message):
     __slots__ = ("conversation", "for_ms", "max_uses", "approval", "client_id")
