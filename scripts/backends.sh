@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The backend SDKs for Go and Python. Tools go into the cache outside the clone. tests/backends.sh tests them.
-#   generate     writes the generated code of clients/go and clients/python
+#   generate     writes the generated code of clients/go and clients/python, and the manual's table of features
 #   check        fails if that code is not current
 #   package DIR  writes the wheel, the sdist and the Go module's archive
 set -uo pipefail
@@ -60,7 +60,7 @@ package() {
 # tests/backends.sh sources this file for its functions.
 [ "${BASH_SOURCE[0]}" = "$0" ] || return 0
 case ${1:-} in
-generate) generate clients ;;
+generate) generate clients && "$python" tests/backends/scenarios.py ;;
 check) is_current ;;
 package) package "$(cd "$caller" && realpath -m "${2:?name a folder}")" ;;
 *) sed -n '2,5s/^# //p' scripts/backends.sh >&2 && exit 2 ;;

@@ -25,7 +25,7 @@ lint_python() {
   # One run per folder, since scripts in different folders may share a name.
   for folder in $(xargs dirname <<<"$typed" | sort -u); do
     grep -x "$folder/[^/]*" <<<"$typed" |
-      MYPYPATH=tests xargs "$bin/mypy" --strict --follow-imports=silent --no-error-summary --cache-dir "$cache/mypy" || status=1
+      MYPYPATH=tests:clients/python/src xargs "$bin/mypy" --strict --follow-imports=silent --no-error-summary --cache-dir "$cache/mypy" || status=1
   done
   return "$status"
 }

@@ -63,7 +63,7 @@ browser() {
 { flock 9 && prepare; } 9<package.json
 case ${1:-} in
   build | check | fix) npm run --silent "$1" ;;
-  sdk) node_modules/.bin/tsc -p clients/web/tsconfig.build.json ;;
+  sdk) node_modules/.bin/tsc -p clients/web/tsconfig.build.json && npm run --silent build:commonjs ;;
   suite) suite "${@:2}" ;;
   node) timeout "${NODE_TIMEOUT:-120}" node "${@:2}" ;;
   npm) npm "${@:2}" ;;

@@ -22,7 +22,7 @@ make_repository() {
 # python_project NAME CONSTRAINTS SOURCE
 python_project() {
   python3 -m venv --without-pip "$projects/$1" &&
-    "$python" -m pip --python "$projects/$1/bin/python" install --quiet --no-compile --constraint "$2" "$3"
+    "$python" -m pip --python "$projects/$1/bin/python" install --quiet --no-compile --constraint "$2" "$3" gevent==26.9.0
 }
 
 # go_project archive|git: the commands of docs/sdks/backends.md, and then the programs that the tests run.

@@ -78,6 +78,12 @@ class Sdk:
         kind = "CONVERSATION_KIND_GROUP"
         return self.user(owner, "Conversations/Create", kind=kind, participants=others)["conversation"]
 
+    def bot(self):
+        """Returns its user id and its token."""
+        token = self.admin("Admin/CreateBot", user=(user := fresh()))["token"]
+        self.cluster.everywhere(lambda gateway: "bot" in self.cluster.http(token, "Bots/GetMe", {}, gateway))
+        return user, token
+
     def say(self, conversation, *texts):
         sends = [{"message": {"conversation": conversation, "text": text}, "sender": "ann"} for text in texts]
         assert "refused" not in self.admin("Messages/SendBatch", sends=sends)

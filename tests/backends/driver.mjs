@@ -1,10 +1,12 @@
 // Runs the Node SDK for the tests; drivers.py describes the lines.
 
 import { deepStrictEqual } from "node:assert";
+import { openAsBlob } from "node:fs";
+import { writeFile } from "node:fs/promises";
 import { createInterface } from "node:readline";
 import { clone, fromJson, toJson } from "@bufbuild/protobuf";
 import * as api from "@stentor/client/api";
-import { Backend, Signer, StentorError, WebhookVerifier } from "@stentor/client/backend";
+import { createBackend, Signer, StentorError, v1, WebhookVerifier } from "@stentor/client/backend";
 
 const stop = new AbortController();
 process.on("SIGTERM", () => stop.abort());
@@ -12,9 +14,17 @@ const say = (line) => console.log(JSON.stringify(line));
 const options = { signal: stop.signal, onError: (error) => say({ recovered: error.reason }) };
 const backends = new Map();
 
-function clientOf({ backend: config, who }) {
-  const key = JSON.stringify(config);
-  if (!backends.has(key)) backends.set(key, new Backend({ ...config, signer: new Signer(config.signer) }));
+let writer;
+
+const hookOf = (added) => ({ method, gateway, headers }) => {
+  Object.assign(headers, added);
+  return (error) => say({ attempt: [method, gateway, error?.reason ?? ""] });
+};
+
+function clientOf({ backend: { headers, ...config }, who }) {
+  const key = JSON.stringify([headers, config]);
+  if (!backends.has(key))
+    backends.set(key, createBackend({ ...config, signer: new Signer(config.signer), onAttempt: headers && hookOf(headers) }));
   const backend = backends.get(key);
   if (who.admin) return backend.asAdmin(who.admin);
   if (!who.token) return backend.asUser(who.user, who.device);
@@ -41,7 +51,7 @@ async function unary(command) {
   const request = fromJson(method.input, command.request);
   const before = clone(method.input, request);
   try {
-    if (command.op === "call") return toJson(method.output, await call(request, options));
+    if (command.op === "call") return toJson(method.output, await call(request, { signal: stop.signal }));
     if (command.op === "pages") return await collect(call.pages(request), method.output);
     if (command.op === "history") return await collect(client.history(request), method.output.field.events.message);
     return await collect(call.all(request), method.output.fields.findLast((it) => it.fieldKind === "list").message);
@@ -64,6 +74,28 @@ const operations = {
     const subscription = clientOf(command).subscribe(fromJson(api.SubscribeRequestSchema, command.request), options);
     for await (const response of subscription) say({ item: toJson(api.SubscribeResponseSchema, response) });
     return subscription.cursors.map(({ conversation, seq }) => ({ conversation, seq: String(seq) }));
+  },
+  async presence(command) {
+    for await (const response of clientOf(command).watchPresence(command.request, options))
+      say({ item: toJson(v1.GetPresenceResponseSchema, response) });
+  },
+  upload: async (command) => clientOf(command).upload(command.conversation, await openAsBlob(command.path), command.file),
+  download: (command) => writeFile(command.path, clientOf(command).download(command.conversation, command.id)),
+  answer(command) {
+    writer = clientOf(command).streamAnswer(fromJson(v1.SendSchema, command.request), options);
+  },
+  write({ text }) {
+    for (const unit of text.split("")) writer.write(unit);
+  },
+  end: async () => toJson(v1.SentSchema, await writer.end()),
+  async burst(command) {
+    const [client, { conversation }, reasons] = [clientOf(command), command, {}];
+    const send = (_, number) => client.messages.send({ conversation, text: String(number) });
+    for (const { reason: error } of await Promise.allSettled(Array.from({ length: command.count }, send))) {
+      const reason = error ? (error.reason ?? String(error)) : "";
+      reasons[reason] = (reasons[reason] ?? 0) + 1;
+    }
+    return reasons;
   },
   feed: (command) =>
     clientOf(command).consumeFeed({ ...command.feed, ...options }, (entries) => {

@@ -2,24 +2,29 @@
 
 import asyncio
 import base64
+import collections
 import contextlib
 import copy
+import io
 import json
 import re
 import signal
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import stentor
 from google.protobuf.json_format import MessageToDict, ParseDict
 from stentor import v1
 
 IS_ASYNC = sys.argv[1:] == ["asyncio"]
-backends = {}
+backends, writers = {}, []
 
 
 def say(**line):
-    print(json.dumps(line), flush=True)
+    # In one write, since threads print too.
+    print(json.dumps(line) + "\n", end="", flush=True)
 
 
 def recovered(error):
@@ -42,11 +47,25 @@ def arguments(options):
     }
 
 
+def hook_of(headers):
+    def hook(attempt):
+        attempt.headers.update(headers)
+        return lambda error: say(attempt=[attempt.method, attempt.gateway, error.reason if error else ""])
+
+    return hook
+
+
+async def done(result):
+    return await result if IS_ASYNC else result
+
+
 def client_of(command):
     config, who = command["backend"], command["who"]
     if (key := json.dumps(config)) not in backends:
         kind = stentor.AsyncBackend if IS_ASYNC else stentor.Backend
-        backends[key] = kind(**{**arguments(config), "signer": stentor.Signer(**config["signer"])})
+        given = {**arguments(config), "signer": stentor.Signer(**config["signer"])}
+        headers = given.pop("headers", None)
+        backends[key] = kind(**given, on_attempt=headers and hook_of(headers))
     if "admin" in who:
         return backends[key].as_admin(who["admin"])
     if "user" in who:
@@ -71,7 +90,7 @@ async def unary(command):
     try:
         result = (client.history if op == "history" else getattr(getattr(client, snake(service)), name))(request)
         if op == "call":
-            return as_json(await result if IS_ASYNC else result)
+            return as_json(await done(result))
         return [as_json(item) async for item in result] if IS_ASYNC else [as_json(item) for item in result]
     finally:
         assert request == before
@@ -87,17 +106,68 @@ def until_sigterm(stop):
         yield
 
 
-async def subscribe(command):
-    request = ParseDict(command["request"], v1.SubscribeRequest())
-    subscription = client_of(command).subscribe(request, on_error=recovered)
-    with until_sigterm(lambda: subscription.close()):
+async def follow(stream):
+    with until_sigterm(lambda: stream.close()):
         if IS_ASYNC:
-            async for response in subscription:
+            async for response in stream:
                 say(item=as_json(response))
         else:
-            for response in subscription:
+            for response in stream:
                 say(item=as_json(response))
+
+
+async def subscribe(command):
+    request = ParseDict(command["request"], v1.SubscribeRequest())
+    await follow(subscription := client_of(command).subscribe(request, on_error=recovered))
     return [as_json(cursor) for cursor in subscription.cursors]
+
+
+async def presence(command):
+    request = ParseDict(command["request"], v1.GetPresenceRequest())
+    await follow(client_of(command).watch_presence(request, on_error=recovered))
+
+
+async def upload(command):
+    content = io.BytesIO(Path(command["path"]).read_bytes())
+    return await done(client_of(command).upload(command["conversation"], content, **arguments(command["file"])))
+
+
+async def download(command):
+    pieces = client_of(command).download(command["conversation"], command["id"])
+    Path(command["path"]).write_bytes(b"".join([piece async for piece in pieces] if IS_ASYNC else pieces))
+
+
+async def answer(command):
+    writers.append(client_of(command).stream_answer(ParseDict(command["request"], v1.Send()), on_error=recovered))
+
+
+async def write(command):
+    for character in command["text"]:
+        writers[-1].write(character)
+
+
+async def end(_):
+    return as_json(await done(writers[-1].end()))
+
+
+async def burst(command):
+    client, count = client_of(command), command["count"]
+    sends = [v1.Send(conversation=command["conversation"], text=str(number)) for number in range(count)]
+    if IS_ASYNC:
+        results = await asyncio.gather(*map(client.messages.send, sends), return_exceptions=True)
+    else:
+        gate = threading.Lock()
+
+        def send_in_turn(send):
+            # Thousands of threads that wake at once would spend minutes contending for the interpreter's lock.
+            with gate:
+                pass
+            client.messages.send(send)
+
+        with ThreadPoolExecutor(count) as pool, gate:
+            futures = [pool.submit(send_in_turn, send) for send in sends]
+        results = [future.exception() for future in futures]
+    return collections.Counter(getattr(it, "reason", repr(it)) if isinstance(it, Exception) else "" for it in results)
 
 
 async def feed(command):
@@ -136,8 +206,11 @@ async def verify_all(command):
 
 
 async def main():
-    operations = {"sign": sign, "verify": verify, "verifyAll": verify_all, "subscribe": subscribe, "feed": feed}
-    for command in map(json.loads, sys.stdin):
+    named = sign, verify, subscribe, presence, feed, upload, download, answer, write, end, burst
+    operations = {"verifyAll": verify_all, **{function.__name__: function for function in named}}
+    # An answer's task runs between commands.
+    while line := await asyncio.to_thread(sys.stdin.readline) if IS_ASYNC else sys.stdin.readline():
+        command = json.loads(line)
         try:
             say(result=await operations.get(command["op"], unary)(command))
         except stentor.StentorError as error:

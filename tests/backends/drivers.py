@@ -1,8 +1,9 @@
 """Runs the SDKs as child processes, each in the project into which it was installed.
 
-A driver reads one JSON command per line, and ends its answer with `result` or `error`. A subscription and a feed
+A driver reads one JSON command per line, and ends its answer with `result` or `error`. A stream and a feed
 consumer also print `item` and `recovered`, until SIGTERM. `who.token` with spaces stands for a function that returns
-those tokens in turn, and fails for `fail`.
+those tokens in turn, and fails for `fail`. `backend.headers` stands for a hook that adds them, and prints `attempt`.
+`write` passes its text to the last `answer` in the language's smallest units. `burst` counts results by reason.
 """
 
 import json
@@ -58,7 +59,7 @@ class Process:
 class Driver(Process):
     def __init__(self, language):
         super().__init__(command_of(language))
-        self.items, self.recovered, self.unanswered = [], [], 0
+        self.items, self.recovered, self.attempts, self.unanswered = [], [], [], 0
 
     def begin(self, op, **fields):
         print(json.dumps({"op": op, **fields}), file=self.child.stdin, flush=True)
@@ -74,6 +75,8 @@ class Driver(Process):
             self.items.append(line["item"])
         if "recovered" in line:
             self.recovered.append(line["recovered"])
+        if "attempt" in line:
+            self.attempts.append(tuple(line["attempt"]))
         return line
 
     def result(self):

@@ -1,20 +1,25 @@
 """A relay that loses a gateway's responses."""
 
 import contextlib
+import math
 import socket
 import threading
 
 
 class Relay:
-    """Passes TCP connections to a gateway. While `is_mute`, requests arrive and responses do not."""
+    """Passes TCP connections to a gateway. While `is_mute`, requests arrive and responses do not.
+
+    `connections` counts those that it has passed. After `cut_after` bytes in one direction, it ends a connection.
+    """
 
     def __init__(self, address):
         host, port = address.rsplit(":", 1)
         self._gateway = (host, int(port))
-        self._listener = socket.create_server(("127.0.0.1", 0))
+        self._listener = socket.create_server(("127.0.0.1", 0), backlog=1024)
         self._sockets = []
         self.url = f"https://127.0.0.1:{self._listener.getsockname()[1]}"
         self.is_mute = self.is_down = False
+        self.connections, self.cut_after = 0, math.inf
         threading.Thread(target=self._accept, daemon=True).start()
 
     def _accept(self):
@@ -26,12 +31,17 @@ class Relay:
                     continue
                 far = socket.create_connection(self._gateway)
                 self._sockets += [near, far]
+                self.connections += 1
                 for ends in (near, far, False), (far, near, True):
                     threading.Thread(target=self._copy, args=ends, daemon=True).start()
 
     def _copy(self, source, target, is_response):
+        passed = 0
         with contextlib.suppress(OSError):
             while data := source.recv(1 << 16):
+                if (passed := passed + len(data)) > self.cut_after:
+                    source.shutdown(socket.SHUT_RDWR)
+                    break
                 if not (is_response and self.is_mute):
                     target.sendall(data)
             target.shutdown(socket.SHUT_WR)

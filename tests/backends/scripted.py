@@ -16,13 +16,14 @@ SILENCE = "silence"
 
 
 class ScriptedGateway:
-    """Each stream is a list of responses, and ends with a refusal's reason or `SILENCE`. `requests` has what came.
+    """Each stream is a list of responses, and ends with a refusal's reason or `SILENCE`.
 
-    A call of `Messages/History` takes a stream without responses.
+    `requests` and `headers` have what came. A call of `Messages/History` takes a stream without responses.
     """
 
     def __init__(self, language, *streams):
         self.requests, self._streams, self._closed = [], list(streams), threading.Event()
+        self.headers = []
         port = self._serve_grpc() if language in ("python", "asyncio") else self._serve_connect()
         self.url = f"http://127.0.0.1:{port}"
 
@@ -30,7 +31,8 @@ class ScriptedGateway:
         self._closed.set()
         self._stop()
 
-    def _play(self, request, refuse):
+    def _play(self, request, headers, refuse):
+        self.headers.append(headers)
         self.requests.append(v1.SubscribeRequest.FromString(request))
         *responses, end = self._streams.pop(0) if self._streams else ["MALFORMED"]
         for response in responses:
@@ -49,7 +51,7 @@ class ScriptedGateway:
                 context.set_trailing_metadata([("grpc-status-details-bin", status.SerializeToString())])
                 context.set_code(grpc.StatusCode.ABORTED)
 
-            return self._play(request, refuse)
+            return self._play(request, dict(context.invocation_metadata()), refuse)
 
         methods = dict.fromkeys(["Subscribe", "History"], grpc.unary_stream_rpc_method_handler(subscribe))
         handler = grpc.method_handlers_generic_handler("stentor.v1.Messages", methods)
@@ -69,7 +71,7 @@ class ScriptedGateway:
                 self.send_response_only(409 if self.is_unary else 200)
                 self.send_header("content-type", "application/json" if self.is_unary else "application/connect+proto")
                 self.end_headers()
-                for response in play(request, self.refuse):
+                for response in play(request, self.headers, self.refuse):
                     self.write(0, response)
 
             def refuse(self, info):

@@ -136,6 +136,20 @@ def test_pages(sdk):
     assert failure_of(sdk.call, "Conversations/ListParticipants", request, "eve", "all").reason == "NOT_A_PARTICIPANT"
 
 
+def test_pages_of_mutes_and_of_filtered_conversations(sdk):
+    users, team = ["bob", "carol", "dan"], {"team": fresh()}
+    group, *others = sdk.group("ann", *users), sdk.group(), sdk.group()
+    for user in users:
+        sdk.user("ann", "Conversations/Restrict", conversation=group, user=user, restriction="RESTRICTION_MUTE")
+    muted = sdk.call("Conversations/ListMutes", {"conversation": group, "limit": 2}, op="all")
+    assert [it["user"] for it in muted] == users
+    for other in others:
+        sdk.user("ann", "Conversations/Update", conversation=other, details={"fields": team})
+    request = {"fields": team, "withFields": True, "limit": 1}
+    found = sdk.call("Admin/FindConversations", request, {"admin": "desk"}, "all")
+    assert {it["conversation"]: it["details"]["fields"] for it in found} == dict.fromkeys(others, team)
+
+
 def test_pages_continue_after_a_rate_limit(sdk):
     sdk = Sdk(sdk.cluster, sdk.language, sdk.driver)
     request = {"conversation": sdk.group("ann", "bob", "carol"), "limit": 1}

@@ -1,4 +1,4 @@
-"""What only Python has: forked workers, pickled exceptions, threads that share a backend, two kinds of functions."""
+"""What only Python has: forked workers, gevent, pickled exceptions, shared backends, two kinds of functions."""
 
 import json
 import subprocess
@@ -40,6 +40,100 @@ backend = AsyncBackend(config["url"], ca=config["ca"], signer=Signer(**config["s
 for _ in range(3):
     asyncio.run(backend.as_user("ann").users.count_unread())
 asyncio.run(backend.close())
+"""
+
+SETUP = """
+import asyncio, gc, json, os, signal, subprocess, sys, threading
+from stentor import AsyncBackend, Backend, Signer, StentorError, v1
+
+config, conversation = json.load(sys.stdin)
+message = v1.Send(conversation=conversation, text="a")
+
+def backend_of(kind, **options):
+    return kind(config["url"], ca=config["ca"], signer=Signer(**config["signer"]), **options)
+
+def in_child(work):
+    if not (pid := os.fork()):
+        signal.alarm(30)
+        try:
+            work()
+        except StentorError as error:
+            os._exit(3 if error.reason == "FORKED" else 1)
+        os._exit(0)
+    code = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
+    return {0: "works", 3: "FORKED"}.get(code, code)
+"""
+
+ASYNC_FORKS = """
+async def send(backend, close=False):
+    await backend.as_user("ann").messages.send(message)
+    if close:
+        await backend.close()
+
+shared = backend_of(AsyncBackend)
+assert in_child(lambda: asyncio.run(send(shared))) == "works"
+asyncio.run(send(shared))
+for backend in shared, backend_of(AsyncBackend):
+    assert in_child(lambda: asyncio.run(send(backend))) == "FORKED"
+assert in_child(lambda: asyncio.run(shared.close())) == "works"
+asyncio.run(send(shared, close=True))
+gc.collect()
+assert in_child(lambda: asyncio.run(send(backend_of(AsyncBackend)))) == "works"
+"""
+
+# One thread follows a conversation, and another holds the only slot.
+BUSY_FORKS = """
+entered, forked, events = threading.Event(), threading.Event(), threading.Semaphore(0)
+
+def hold(attempt):
+    if threading.current_thread().name == "holder":
+        entered.set()
+        forked.wait()
+
+def follow():
+    for response in subscription:
+        for event in response.events:
+            if event.text:
+                events.release()
+
+ann = backend_of(Backend, max_concurrent_calls=1, on_attempt=hold).as_user("ann")
+subscription = ann.subscribe(v1.SubscribeRequest(conversation=conversation))
+threading.Thread(target=follow, daemon=True).start()
+ann.messages.send(message)
+assert events.acquire(timeout=20)
+threading.Thread(target=ann.users.count_unread, name="holder", daemon=True).start()
+entered.wait()
+for _ in range(3):
+    subprocess.run(["true"], check=True)
+    assert (result := in_child(lambda: ann.messages.send(message))) == "works", result
+    assert events.acquire(timeout=20)
+forked.set()
+subscription.close()
+"""
+
+GEVENT = """
+ann = backend_of(Backend).as_user("ann")
+
+def work():
+    subscription = ann.subscribe(v1.SubscribeRequest(conversation=conversation, from_head=True))
+    responses = iter(subscription)
+    next(response for response in responses if response.up_to_date)
+    reader = gevent.spawn(next, responses)
+    gevent.sleep(0)
+    gevent.joinall([gevent.spawn(ann.messages.send, message) for _ in range(20)], raise_error=True)
+    assert reader.get(timeout=20).events[0].text == "a"
+    assert b"".join(ann.download(conversation, ann.upload(conversation, b"file"))) == b"file"
+    subscription.close()
+
+def patched_work():
+    gevent.monkey.patch_all()
+    work()
+
+# As with a web server that loads the application before it forks its workers, and patches before or after that.
+ann.messages.send(message)
+assert (result := in_child(patched_work)) == "works", result
+if gevent.monkey.is_module_patched("threading"):
+    work()
 """
 
 LAZY_HANDLERS = """
@@ -100,6 +194,21 @@ def run(project, program, *given):
 @pytest.mark.parametrize("project", ["python", "asyncio"])
 def test_forks_threads_event_loops_and_closing(sdks, project):
     run(project, PROGRAM, sdks[project].command()["backend"], sdks[project].group())
+
+
+@pytest.mark.parametrize("project", ["python", "asyncio"])
+@pytest.mark.parametrize(
+    "program",
+    [
+        SETUP + ASYNC_FORKS,
+        SETUP + BUSY_FORKS,
+        "import gevent.monkey; gevent.monkey.patch_all()" + SETUP + GEVENT,
+        "import gevent.monkey" + SETUP + GEVENT,
+    ],
+    ids=["asyncio", "threads", "gevent", "late-gevent"],
+)
+def test_a_forked_worker_works_or_gets_an_error(sdks, project, program):
+    run(project, program, sdks[project].command()["backend"], sdks[project].group())
 
 
 def test_a_handler_that_has_not_run_acknowledges_nothing(sdks):

@@ -1,4 +1,4 @@
-"""Subscriptions and feed consumers."""
+"""Subscriptions, presence watches and feed consumers."""
 
 import pytest
 from conftest import fresh
@@ -121,6 +121,28 @@ def test_a_revocation_ends_only_a_subscription_that_cannot_sign(sdk, subscribe):
         fixed.result()
     catch_up(signing, 2)
     assert signing.recovered == ["TOKEN_REVOKED"]
+
+
+def test_a_presence_watch_reports_changes_and_those_of_an_outage(sdk, relay, closing):
+    user = fresh()
+    request = {"conversations": [sdk.group("ann", user)]}
+    driver = closing(Driver(sdk.language)).begin("presence", request=request, **sdk.command(url=[relay.url]))
+
+    def read_status(text):
+        driver.read_until(lambda: any(it.get("text") == text for item in driver.items for it in item["users"]))
+
+    driver.read_until(lambda: driver.items)
+    assert {it["user"] for it in driver.items[0]["users"]} == {"ann", user}
+    sdk.user(user, "Presence/Set", state="PRESENCE_STATE_BUSY", text="lunch")
+    read_status("lunch")
+    relay.cut()
+    sdk.user(user, "Presence/Set", state="PRESENCE_STATE_BUSY", text="meeting")
+    relay.mend()
+    read_status("meeting")
+    driver.stop()
+    assert set(driver.recovered) == {"UNAVAILABLE"}
+    with pytest.raises(Failure, match="NOT_A_PARTICIPANT"):
+        sdk.driver.begin("presence", request=request, **sdk.command("eve")).result()
 
 
 def test_the_feed_acknowledges_only_what_was_handled(sdk, consume):

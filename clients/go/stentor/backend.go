@@ -1,6 +1,6 @@
 // Package stentor is the SDK for an application's backend. It signs tokens, calls the API with safe retries, follows
-// conversations and the change feed, and verifies webhooks. The manual is docs/sdks/backends.md in Stentor's
-// repository.
+// conversations, presence and the change feed, transfers files, streams answers, and verifies webhooks. The manual is
+// docs/sdks/backends.md in Stentor's repository.
 package stentor
 
 import (
@@ -29,12 +29,19 @@ type Config struct {
 	TokenLifetime time.Duration
 	// Transport replaces the SDK's own, for example to add tracing. CA must then be empty.
 	Transport http.RoundTripper
+	// MaxConcurrentCalls makes further calls wait for their turn, within their timeout. Streams and long polls do not
+	// count. The default is 100.
+	MaxConcurrentCalls int
+	// OnAttempt runs before each attempt, with the context of its call, and can add headers. It may return a function
+	// that runs after the attempt, with its error or nil.
+	OnAttempt func(context.Context, *Attempt) func(*Error)
 }
 
 // Backend keeps the connections. Make one for each process; clients are cheap. Both are safe for concurrent use.
 type Backend struct {
 	config  Config
 	http    *http.Client
+	slots   chan struct{} // has an element for each attempt in flight
 	current atomic.Int32  // the gateway that gets the next attempt
 	budgets []retryBudget // by gateway, so that a silent one does not delay the retries at another
 }
@@ -59,13 +66,17 @@ func New(config Config) (*Backend, error) {
 	if config.TokenLifetime <= 0 {
 		config.TokenLifetime = 5 * time.Minute
 	}
+	if config.MaxConcurrentCalls <= 0 {
+		config.MaxConcurrentCalls = 100
+	}
 	transport, err := transportOf(config)
 	if err != nil {
 		return nil, err
 	}
 	noRedirects := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	client := &http.Client{Transport: transport, CheckRedirect: noRedirects}
-	return &Backend{config: config, http: client, budgets: make([]retryBudget, len(gateways))}, nil
+	slots := make(chan struct{}, config.MaxConcurrentCalls)
+	return &Backend{config: config, http: client, slots: slots, budgets: make([]retryBudget, len(gateways))}, nil
 }
 
 func transportOf(config Config) (http.RoundTripper, error) {
@@ -87,7 +98,7 @@ func transportOf(config Config) (http.RoundTripper, error) {
 		TLSHandshakeTimeout: minAttempt,
 		ForceAttemptHTTP2:   true,
 		HTTP2:               &http.HTTP2Config{SendPingTimeout: 20 * time.Second, PingTimeout: 10 * time.Second},
-		MaxIdleConnsPerHost: 64,
+		MaxIdleConnsPerHost: config.MaxConcurrentCalls,
 		IdleConnTimeout:     50 * time.Second,
 	}, nil
 }

@@ -48,6 +48,14 @@ func Reason(err error) string {
 
 func malformed(message string) *Error { return &Error{Reason: "MALFORMED", Message: message} }
 
+func damaged(message string) *Error {
+	return &Error{Reason: "DAMAGED", Message: message, OutcomeUnknown: true}
+}
+
+func isInDoubt(reason string) bool {
+	return reason == "OUTCOME_UNKNOWN" || reason == "INTERNAL" || reason == "DEDUP_WINDOW_PASSED"
+}
+
 // errorOf converts the error of one attempt.
 func errorOf(err error, wasConnected bool) *Error {
 	if own, ok := err.(*Error); ok {
@@ -65,7 +73,7 @@ func errorOf(err error, wasConnected bool) *Error {
 	if info := errorInfo(status); info != nil {
 		failure.Reason, failure.Message = info.Reason, status.Message()
 		failure.Retryable = info.Metadata["retryable"] == "true"
-		failure.OutcomeUnknown = info.Reason == "OUTCOME_UNKNOWN" || info.Reason == "INTERNAL" || info.Reason == "DEDUP_WINDOW_PASSED"
+		failure.OutcomeUnknown = isInDoubt(info.Reason)
 		untilMs, _ = strconv.ParseInt(info.Metadata["untilMs"], 10, 64)
 	} else if reason, ok := reasonsOfProxies[status.Code()]; ok {
 		failure.Reason, failure.Retryable, failure.OutcomeUnknown = reason, false, false

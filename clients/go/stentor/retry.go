@@ -3,10 +3,9 @@ package stentor
 import (
 	"context"
 	"crypto/rand"
+	"maps"
 	mathrand "math/rand/v2"
-	"net/http/httptrace"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"connectrpc.com/connect"
@@ -31,25 +30,22 @@ type failures struct {
 	hasRenewed, mustRenew  bool
 }
 
-// request prepares the next attempt.
-func (f *failures) request(ctx context.Context, message proto.Message) (*connect.Request[encoded], *Error) {
-	bytes, err := proto.Marshal(message)
-	if err != nil {
-		return nil, malformed(err.Error())
-	}
+func (f *failures) reset() { *f = failures{client: f.client} }
+
+// token returns that of the next attempt.
+func (f *failures) token(ctx context.Context, limit time.Duration) (string, *Error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
 	token, err := f.client.token(ctx, f.mustRenew)
 	if err != nil {
-		return nil, errorOf(err, false)
+		return "", errorOf(err, false)
 	}
 	f.mustRenew = false
 	token = strings.TrimSpace(token)
-	if strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return nil, &Error{Reason: "UNAUTHENTICATED", Message: "the token has characters that no token has"}
+	if strings.ContainsFunc(token, isUnprintable) || strings.Contains(token, " ") {
+		return "", &Error{Reason: "UNAUTHENTICATED", Message: "the token has characters that no token has"}
 	}
-	request := connect.NewRequest(&encoded{})
-	request.Msg.ProtoReflect().SetUnknown(bytes)
-	request.Header().Set("Authorization", "Bearer "+token)
-	return request, nil
+	return token, nil
 }
 
 // add returns the wait before the next attempt, or false if the error is final.
@@ -60,7 +56,7 @@ func (f *failures) add(failure *Error, gateway int32) (time.Duration, bool) {
 	case "TOKEN_EXPIRED", "TOKEN_REVOKED":
 		f.mustRenew, f.hasRenewed = !f.hasRenewed, true
 		return 0, f.mustRenew
-	case "OUT_OF_ORDER", "SEND_NO_TAKEN", "TOO_MANY_OPEN_SENDS": // retryable only with another send number
+	case "OUT_OF_ORDER", "SEND_NO_TAKEN", "TOO_MANY_OPEN_SENDS", "WRONG_OFFSET": // retryable only with another send number or offset
 		return 0, false
 	case "BAD_CERTIFICATE":
 		f.badCertificates++
@@ -106,59 +102,98 @@ func (c *Client) call(ctx context.Context, path string, class stentorv1.Retry, r
 			set(message, "first_try_ms", uint64(time.Now().UnixMilli()))
 		}
 	}
-	wait := time.Duration(get[uint32](message, "wait_ms")) * time.Millisecond
+	policy := policy{
+		method: path, class: class, wait: time.Duration(get[uint32](message, "wait_ms")) * time.Millisecond,
+		refusedItem: func() *Error { return retryableItem(response) },
+		onDoubt:     func() { set(message, "allow_missing", true) },
+	}
+	failure := c.retry(ctx, policy, func(ctx context.Context, attempt *Attempt) *Error {
+		encoded, failure := encode(attempt, request)
+		if failure != nil {
+			return failure
+		}
+		answer, err := c.connectTo(attempt.Gateway+path).CallUnary(ctx, encoded)
+		if err != nil {
+			return errorOf(err, attempt.isConnected.Load())
+		}
+		return decode(answer.Msg, response)
+	})
+	if failure != nil {
+		failure.ClientID, failure.FirstTryMs = get[string](message, "client_id"), get[uint64](message, "first_try_ms")
+	}
+	return failure
+}
+
+// policy says how a request is repeated. Its functions are optional.
+type policy struct {
+	method      string
+	class       stentorv1.Retry
+	wait        time.Duration // how long the request asks the server to wait
+	refusedItem func() *Error // the retryable refusal within a response
+	onDoubt     func()        // runs before a retry if an attempt may have taken effect
+}
+
+func (c *Client) retry(ctx context.Context, p policy, send func(context.Context, *Attempt) *Error) *Error {
+	b := c.backend
 	deadline, hasDeadline := ctx.Deadline()
 	if !hasDeadline {
-		deadline = time.Now().Add(c.backend.config.Timeout + wait)
+		deadline = time.Now().Add(b.config.Timeout + p.wait)
 	}
-	timeout, failures, isUnknown := time.Until(deadline)-wait, failures{client: c}, false
-	c.backend.budgets[c.backend.current.Load()].firstAttempt()
+	timeout, failures, isUnknown := time.Until(deadline)-p.wait, failures{client: c}, false
+	limit := func() time.Duration { return min(max(timeout/3, minAttempt)+p.wait, time.Until(deadline)) }
+	b.budgets[b.current.Load()].firstAttempt()
 	for {
-		gateway, began := c.backend.current.Load(), time.Now()
-		limit := min(max(timeout/3, minAttempt)+wait, time.Until(deadline))
-		failure := attempt(ctx, &failures, c.backend.config.Gateways[gateway]+path, limit, request, response)
+		gateway, began := b.current.Load(), time.Now()
+		// The token comes first, since its function may itself make a call.
+		token, failure := failures.token(ctx, limit())
 		if failure == nil {
-			refused := retryableItem(response)
-			c.backend.budgets[gateway].record(refused, time.Since(began)-wait)
-			if refused == nil || !c.backend.waitForRetry(ctx, failures.backoff(), deadline.Add(-timeout/2)) {
+			// Long polls would keep the slots from other calls.
+			if p.wait == 0 && !b.acquire(ctx, deadline) {
+				failure = orCancelled(ctx, &Error{Reason: "UNAVAILABLE", Message: "the call has waited for earlier ones until its timeout", Retryable: true, cause: context.DeadlineExceeded})
+				failure.OutcomeUnknown = isUnknown
+				return failure
+			}
+			gateway, began = b.current.Load(), time.Now()
+			failure = func() *Error {
+				if p.wait == 0 {
+					defer b.release()
+				}
+				ctx, cancel := context.WithTimeout(ctx, limit())
+				defer cancel()
+				return b.attempt(ctx, p.method, gateway, token, send)
+			}()
+		}
+		if failure == nil {
+			var refused *Error
+			if p.refusedItem != nil {
+				refused = p.refusedItem()
+			}
+			b.budgets[gateway].record(refused, time.Since(began)-p.wait)
+			if refused == nil || !b.waitForRetry(ctx, failures.backoff(), deadline.Add(-timeout/2)) {
 				return nil
 			}
 			isUnknown = true
 			continue
 		}
-		isUnknown = isUnknown || (failure.OutcomeUnknown && class != stentorv1.Retry_RETRY_READ)
-		if ctx.Err() == context.Canceled {
-			failure = &Error{Reason: "CANCELLED", Message: "the call was cancelled", cause: ctx.Err()}
-		}
-		c.backend.budgets[gateway].record(failure, time.Since(began)-wait)
+		isUnknown = isUnknown || (failure.OutcomeUnknown && p.class != stentorv1.Retry_RETRY_READ)
+		failure = orCancelled(ctx, failure)
+		b.budgets[gateway].record(failure, time.Since(began)-p.wait)
 		pause, again := failures.add(failure, gateway)
-		if !again || (isUnknown && class == stentorv1.Retry_RETRY_UNSPECIFIED) || !c.backend.waitForRetry(ctx, pause, deadline) {
+		if !again || (isUnknown && p.class == stentorv1.Retry_RETRY_UNSPECIFIED) || !b.waitForRetry(ctx, pause, deadline) {
 			failure.OutcomeUnknown = isUnknown
-			failure.ClientID, failure.FirstTryMs = get[string](message, "client_id"), get[uint64](message, "first_try_ms")
 			return failure
 		}
-		if isUnknown {
-			set(message, "allow_missing", true)
+		if isUnknown && p.onDoubt != nil {
+			p.onDoubt()
 		}
 	}
 }
 
-func attempt(ctx context.Context, f *failures, url string, limit time.Duration, request, response proto.Message) *Error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	authorized, failure := f.request(ctx, request)
-	if failure != nil {
-		return failure
+func orCancelled(ctx context.Context, failure *Error) *Error {
+	if ctx.Err() == context.Canceled {
+		return &Error{Reason: "CANCELLED", Message: "the call was cancelled", cause: ctx.Err()}
 	}
-	// An application's own transport need not report its connections.
-	var isConnected atomic.Bool
-	isConnected.Store(f.client.backend.config.Transport != nil)
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { isConnected.Store(true) }})
-	answer, err := f.client.connectTo(url).CallUnary(ctx, authorized)
-	if err != nil {
-		return errorOf(err, isConnected.Load())
-	}
-	return decode(answer.Msg, response)
+	return failure
 }
 
 // encoded carries any message through Connect, as the unknown fields of an empty one.
@@ -168,9 +203,20 @@ func (c *Client) connectTo(url string) *connect.Client[encoded, encoded] {
 	return connect.NewClient[encoded, encoded](c.backend.http, url, connect.WithReadMaxBytes(maxResponseBytes))
 }
 
+func encode(attempt *Attempt, message proto.Message) (*connect.Request[encoded], *Error) {
+	bytes, err := proto.Marshal(message)
+	if err != nil {
+		return nil, malformed(err.Error())
+	}
+	request := connect.NewRequest(&encoded{})
+	request.Msg.ProtoReflect().SetUnknown(bytes)
+	maps.Copy(request.Header(), attempt.Header)
+	return request, nil
+}
+
 func decode(from *encoded, into proto.Message) *Error {
 	if err := proto.Unmarshal(from.ProtoReflect().GetUnknown(), into); err != nil {
-		return &Error{Reason: "DAMAGED", Message: err.Error(), OutcomeUnknown: true}
+		return damaged(err.Error())
 	}
 	return nil
 }

@@ -5,17 +5,14 @@ import (
 	"iter"
 	"slices"
 	"sync"
-	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"stentor.invalid/stentor.git/clients/go/stentorv1"
 )
 
-const (
-	// The gateway sends a keep-alive after 20 s.
-	maxSilence = 45 * time.Second
-	// The most cursors of a request, and the most of refused conversations among them.
-	maxCursors, maxRefused = 10_000, 1_000
-)
+// The most cursors of a request, and the most of refused conversations among them.
+const maxCursors, maxRefused = 10_000, 1_000
 
 // Subscription is a stream of events that continues from its cursors after a lost gateway or an expired token.
 type Subscription struct {
@@ -56,73 +53,25 @@ func (s *Subscription) Cursors() []*stentorv1.Cursor {
 // Only one loop may run at a time.
 func (s *Subscription) All(ctx context.Context) iter.Seq2[*stentorv1.SubscribeResponse, error] {
 	return func(yield func(*stentorv1.SubscribeResponse, error) bool) {
-		failures := failures{client: s.client}
-		for ctx.Err() == nil {
-			gateway := s.client.backend.current.Load()
-			failure := s.follow(ctx, &failures, gateway, yield)
-			if failure == nil || ctx.Err() != nil {
-				return
-			}
-			failure.OutcomeUnknown = false
-			// A stream that waits for its only shard sends nothing, not even keep-alives.
-			if failure.Reason == "UNAVAILABLE" {
-				failures.hasRenewed = false
-			}
-			pause, again := failures.add(failure, gateway)
-			if !again {
-				yield(nil, failure)
-				return
-			}
-			if s.OnError != nil {
-				s.OnError(failure)
-			}
-			sleep(ctx, pause)
-		}
+		stream[*stentorv1.SubscribeResponse]{
+			client: s.client, path: "/stentor.v1.Messages/Subscribe", onError: s.OnError, advance: s.receive,
+			request: func() proto.Message {
+				s.request.Cursors = s.Cursors()
+				return s.request
+			},
+		}.run(ctx, yield)
 	}
 }
 
-// follow reads one stream. It returns nil if the caller has left the loop.
-func (s *Subscription) follow(ctx context.Context, f *failures, gateway int32, yield func(*stentorv1.SubscribeResponse, error) bool) *Error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	silence := time.AfterFunc(maxSilence, cancel)
-	defer silence.Stop()
-	s.request.Cursors = s.Cursors()
-	request, failure := f.request(ctx, s.request)
-	if failure != nil {
-		return failure
+func (s *Subscription) receive(response *stentorv1.SubscribeResponse, f *failures) (bool, *Error) {
+	if refusal := response.Refusal; refusal.GetRetryable() {
+		return false, &Error{Reason: refusal.Reason, Message: refusal.Message, Retryable: true}
 	}
-	url := s.client.backend.config.Gateways[gateway] + "/stentor.v1.Messages/Subscribe"
-	stream, err := s.client.connectTo(url).CallServerStream(ctx, request)
-	if err != nil {
-		return errorOf(err, false)
+	if response.UpToDate || len(response.Events) > 0 {
+		f.reset()
 	}
-	// Without the cancellation, Close could wait for the rest of an endless stream.
-	defer func() { cancel(); _ = stream.Close() }()
-	for ; stream.Receive(); silence.Reset(maxSilence) {
-		silence.Stop() // a slow reader is not a silent gateway
-		f.hasRenewed = false
-		response := &stentorv1.SubscribeResponse{}
-		if failure := decode(stream.Msg(), response); failure != nil {
-			return failure
-		}
-		if refusal := response.Refusal; refusal.GetRetryable() {
-			return &Error{Reason: refusal.Reason, Message: refusal.Message, Retryable: true}
-		}
-		if response.UpToDate || len(response.Events) > 0 {
-			*f = failures{client: s.client}
-		}
-		if response.Conversation == "" && !response.UpToDate && response.Contacts == nil {
-			continue // a keep-alive
-		}
-		if s.advance(response) && !yield(response, nil) {
-			return nil
-		}
-	}
-	if err := stream.Err(); err != nil {
-		return errorOf(err, false)
-	}
-	return &Error{Reason: "UNAVAILABLE", Message: "the gateway has ended the stream", Retryable: true}
+	isKeepAlive := response.Conversation == "" && !response.UpToDate && response.Contacts == nil
+	return !isKeepAlive && s.advance(response), nil
 }
 
 // advance returns false for a refusal that the caller has had.

@@ -3,14 +3,17 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"os"
 	"os/signal"
 	"reflect"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -38,10 +41,13 @@ type command struct {
 		stentor.FeedConfig
 		AckEveryMs int64
 	}
-	Secrets []string
-	Headers map[string]string
-	Body    []byte
-	NowMs   int64
+	Secrets                      []string
+	Headers                      map[string]string
+	Body                         []byte
+	NowMs                        int64
+	Conversation, ID, Path, Text string
+	File                         stentor.UploadOptions
+	Count                        int
 }
 
 var backends = map[string]*stentor.Backend{}
@@ -83,6 +89,22 @@ func run(ctx context.Context, c command) (any, error) {
 		return subscribe(ctx, client, c)
 	case "feed":
 		return nil, consume(ctx, client, c)
+	case "presence":
+		return nil, watch(ctx, client, c)
+	case "upload":
+		file, err := os.Open(c.Path)
+		must(err)
+		defer file.Close()
+		return client.Upload(ctx, c.Conversation, file, c.File)
+	case "download":
+		var content bytes.Buffer
+		err := client.Download(ctx, c.Conversation, c.ID, &content)
+		must(os.WriteFile(c.Path, content.Bytes(), 0o600))
+		return nil, err
+	case "answer", "write", "end":
+		return answer(ctx, client, c)
+	case "burst":
+		return burst(ctx, client, c), nil
 	}
 	method := reflect.ValueOf(client.History)
 	if service, name, _ := strings.Cut(c.Method, "/"); c.Op != "history" {
@@ -168,6 +190,8 @@ func clientOf(c command) (*stentor.Client, error) {
 			CA                         string
 			Signer                     signerConfig
 			TimeoutMs, TokenLifetimeMs int64
+			MaxConcurrentCalls         int
+			Headers                    map[string]string
 		}
 		must(json.Unmarshal(c.Backend, &config))
 		signer, err := signerOf(config.Signer)
@@ -175,6 +199,7 @@ func clientOf(c command) (*stentor.Client, error) {
 		backend, err = stentor.New(stentor.Config{
 			Gateways: config.URL, CA: []byte(config.CA), Signer: signer,
 			Timeout: ms(config.TimeoutMs), TokenLifetime: ms(config.TokenLifetimeMs),
+			MaxConcurrentCalls: config.MaxConcurrentCalls, OnAttempt: hookOf(config.Headers),
 		})
 		if err != nil {
 			return nil, err
@@ -229,6 +254,78 @@ func consume(ctx context.Context, client *stentor.Client, c command) error {
 		}
 		return nil
 	})
+}
+
+func hookOf(headers map[string]string) func(context.Context, *stentor.Attempt) func(*stentor.Error) {
+	if headers == nil {
+		return nil
+	}
+	return func(_ context.Context, attempt *stentor.Attempt) func(*stentor.Error) {
+		for name, value := range headers {
+			attempt.Header.Set(name, value)
+		}
+		return func(failure *stentor.Error) {
+			reason := ""
+			if failure != nil {
+				reason = failure.Reason
+			}
+			say(object{"attempt": []string{attempt.Method, attempt.Gateway, reason}})
+		}
+	}
+}
+
+func watch(ctx context.Context, client *stentor.Client, c command) error {
+	request := &stentorv1.GetPresenceRequest{}
+	must(protojson.Unmarshal(c.Request, request))
+	watch := client.WatchPresence(request)
+	watch.OnError = recovered
+	for response, err := range watch.All(ctx) {
+		if err != nil {
+			return err
+		}
+		say(object{"item": asJSON(response)})
+	}
+	return nil
+}
+
+var writer *stentor.AnswerWriter
+
+func answer(ctx context.Context, client *stentor.Client, c command) (any, error) {
+	switch c.Op {
+	case "answer":
+		message := &stentorv1.Send{}
+		must(protojson.Unmarshal(c.Request, message))
+		writer = client.StreamAnswer(ctx, message)
+		writer.OnError = recovered
+	case "write":
+		for _, unit := range []byte(c.Text) {
+			if _, err := writer.Write([]byte{unit}); err != nil {
+				return nil, err
+			}
+		}
+	case "end":
+		sent, err := writer.End()
+		return asJSON(sent), err
+	}
+	return nil, nil
+}
+
+func burst(ctx context.Context, client *stentor.Client, c command) map[string]int {
+	var (
+		calls sync.WaitGroup
+		mutex sync.Mutex
+	)
+	reasons := map[string]int{}
+	for number := range c.Count {
+		calls.Go(func() {
+			_, err := client.Messages.Send(ctx, &stentorv1.Send{Conversation: c.Conversation, Text: fmt.Sprint(number)})
+			mutex.Lock()
+			defer mutex.Unlock()
+			reasons[stentor.Reason(err)]++
+		})
+	}
+	calls.Wait()
+	return reasons
 }
 
 func recovered(err *stentor.Error) { say(object{"recovered": err.Reason}) }

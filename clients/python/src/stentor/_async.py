@@ -4,28 +4,46 @@ import asyncio
 import contextlib
 import inspect
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
-from typing import Any, Self
+from typing import IO, Any, Generic, Self, TypeVar
 
 import grpc
 import grpc.aio
 
 from . import v1
+from ._answer import AsyncAnswerWriter
 from ._async_services import AsyncServices
-from ._errors import StentorError, error_of, token_unavailable
+from ._attempt import AttemptHook, Headers, traced
+from ._errors import StentorError, token_unavailable
+from ._files import Download, FileRequest, FileResponse, Kind, Upload
 from ._positions import (
     ACK_TIMEOUT_S,
     LAST_ACK_TIMEOUT_S,
     MAX_SILENCE_S,
-    SUBSCRIBE,
     FeedPosition,
     OnError,
+    Position,
+    PresencePosition,
     StreamPosition,
     log_error,
     silent_gateway,
     turn_history,
 )
-from ._retry import CHANNEL_OPTIONS, Call, Failures, Gateway, Gateways, Method, Request, Response, authorization
+from ._retry import (
+    CHANNEL_OPTIONS,
+    Call,
+    Failures,
+    Gateway,
+    Gateways,
+    Method,
+    Request,
+    Response,
+    Retries,
+    checked_slots,
+)
+from ._runtime import forked, has_lost_poller, open_async_channels
 from ._signer import ShortTokens, Signer
+
+_Result = TypeVar("_Result")
 
 
 class AsyncBackend:
@@ -39,11 +57,15 @@ class AsyncBackend:
         signer: Signer | None = None,
         timeout: float = 30,
         token_lifetime: float = 300,
+        max_concurrent_calls: int = 100,
+        on_attempt: AttemptHook | None = None,
     ) -> None:
         self._gateways = Gateways(url)
         self._ca = ca.encode() if isinstance(ca, str) else ca
         self._signer, self._timeout, self._token_lifetime = signer, timeout, token_lifetime
         self._channels: dict[tuple[asyncio.AbstractEventLoop, Gateway], grpc.aio.Channel] = {}
+        self._slots: dict[asyncio.AbstractEventLoop, asyncio.Semaphore] = {}
+        self._max_calls, self._on_attempt = checked_slots(max_concurrent_calls), on_attempt
         self._is_closed = False
 
     def as_user(self, user: str, device: str = "") -> "AsyncClient":
@@ -61,8 +83,10 @@ class AsyncBackend:
     async def close(self) -> None:
         """Ends the connections, and cancels the calls in progress. Later ones fail with `CLOSED`."""
         self._is_closed = True
-        while self._channels:
-            await self._channels.popitem()[1].close(None)
+        while self._channels and not has_lost_poller():
+            channel = self._channels.popitem()[1]
+            await channel.close(None)
+            open_async_channels.discard(channel)
 
     async def __aenter__(self) -> Self:
         return self
@@ -70,9 +94,14 @@ class AsyncBackend:
     async def __aexit__(self, *_: object) -> None:
         await self.close()
 
-    def _channel(self, gateway: Gateway) -> grpc.aio.Channel:
+    def _check_open(self) -> None:
         if self._is_closed:
             raise StentorError("CLOSED", "the backend is closed")
+
+    def _channel(self, gateway: Gateway) -> grpc.aio.Channel:
+        self._check_open()
+        if has_lost_poller():
+            raise forked()
         key = asyncio.get_running_loop(), gateway
         if key not in self._channels:
             # A channel works only in its own loop, and each `asyncio.run` leaves a closed one behind.
@@ -84,7 +113,30 @@ class AsyncBackend:
                 if gateway.is_secure
                 else grpc.aio.insecure_channel(gateway.target, CHANNEL_OPTIONS)
             )
+            open_async_channels.add(self._channels[key])
         return self._channels[key]
+
+    @contextlib.asynccontextmanager
+    async def _slot(self, retries: Retries) -> AsyncIterator[None]:
+        if (loop := asyncio.get_running_loop()) not in self._slots:
+            self._slots = {other: slots for other, slots in self._slots.copy().items() if not other.is_closed()}
+        slots = (
+            self._slots.setdefault(loop, asyncio.Semaphore(self._max_calls))
+            if retries.needs_slot
+            else asyncio.Semaphore()
+        )
+        try:
+            async with asyncio.timeout(retries.left()):
+                await slots.acquire()
+        except TimeoutError:
+            raise retries.no_slot() from None
+        try:
+            # An attempt without time would only blame the gateway.
+            if retries.left() <= 0:
+                raise retries.no_slot()
+            yield
+        finally:
+            slots.release()
 
 
 class AsyncClient(AsyncServices):
@@ -93,33 +145,57 @@ class AsyncClient(AsyncServices):
     def __init__(self, backend: AsyncBackend, token: Callable[[bool], str | Awaitable[str]]) -> None:
         self._backend, self._token = backend, token
 
-    async def _begin(self, failures: Failures, timeout: float) -> tuple[grpc.aio.Channel, str, tuple[tuple[str, str]]]:
-        gateway, renew = failures.begin()
+    async def _next_token(self, failures: Failures, timeout: float) -> str:
         try:
-            token = self._token(renew)
-            if inspect.isawaitable(token):
-                async with asyncio.timeout(timeout):
-                    token = await token
+            token = self._token(failures.take_renewal())
+            if not inspect.isawaitable(token):
+                return token
+            async with asyncio.timeout(timeout):
+                return await token
         except Exception as error:
             raise token_unavailable(error) from error
-        return self._backend._channel(gateway), gateway.prefix, authorization(token)
+
+    async def _repeat(self, retries: Retries, send: Callable[[Gateway, Headers], Awaitable[_Result]]) -> _Result:
+        while True:
+            try:
+                # The token comes first, since its function may itself make a call.
+                token = await self._next_token(retries.failures, retries.attempt_timeout)
+                async with self._backend._slot(retries):
+                    gateway = retries.failures.gateway()
+                    with traced(self._backend._on_attempt, retries.name, gateway, token) as headers:
+                        result = await send(gateway, headers)
+                pauses = retries.answered(result)
+            except StentorError as error:
+                pauses = retries.failed(error)
+            for pause in pauses:
+                await asyncio.sleep(pause)
+            if retries.is_over:
+                return result
 
     async def _call(
         self, method: Method[Request, Response], request: Request | None, timeout: float | None
     ) -> Response:
         call = Call(self._backend._gateways, method, request, self._backend._timeout if timeout is None else timeout)
-        while True:
-            try:
-                channel, prefix, metadata = await self._begin(call.failures, call.attempt_timeout)
-                rpc: Any = channel.unary_unary(prefix + method.path, None, method.response.FromString)
-                response: Response = await rpc(call.request, timeout=call.attempt_timeout, metadata=metadata)
-                pauses = call.answered(response)
-            except (grpc.RpcError, StentorError) as error:
-                pauses = call.failed(error_of(error))
-            for pause in pauses:
-                await asyncio.sleep(pause)
-            if call.is_over:
-                return response
+
+        async def send(gateway: Gateway, headers: Headers) -> Response:
+            channel = self._backend._channel(gateway)
+            rpc: Any = channel.unary_unary(gateway.prefix + method.path, None, method.response.FromString)
+            response: Response = await rpc(call.request, timeout=call.attempt_timeout, metadata=headers)
+            return response
+
+        return await self._repeat(call, send)
+
+    async def _transfer(self, request: FileRequest, timeout: float | None) -> FileResponse:
+        backend = self._backend
+        backend._check_open()
+        retries = Retries(
+            backend._gateways, request.name, request.retry, backend._timeout if timeout is None else timeout
+        )
+
+        async def send(gateway: Gateway, headers: Headers) -> FileResponse:
+            return await asyncio.to_thread(request.send, gateway.url, backend._ca, headers, retries.attempt_timeout)
+
+        return await self._repeat(retries, send)
 
     async def _pages(
         self, method: Method[Request, Response], request: Request | None, timeout: float | None
@@ -146,6 +222,42 @@ class AsyncClient(AsyncServices):
     ) -> "AsyncSubscription":
         """`on_error` hears of each error from which the subscription recovers."""
         return AsyncSubscription(self, StreamPosition(self._backend._gateways, request, on_error))
+
+    def watch_presence(self, request: v1.GetPresenceRequest, *, on_error: OnError = log_error) -> "AsyncPresenceWatch":
+        """The presence of all selected users, and then each change. After a reconnect, all of them come again."""
+        return AsyncPresenceWatch(self, PresencePosition(self._backend._gateways, request, on_error))
+
+    async def upload(
+        self,
+        conversation: str,
+        content: bytes | IO[bytes],
+        *,
+        name: str = "",
+        content_type: str = "",
+        kind: Kind = "",
+        timeout: float | None = None,
+    ) -> str:
+        """Returns the file's id, for `files` of a message. A file is read from its current position, piece by piece."""
+        upload = Upload(conversation, content, name, content_type, kind)
+        while request := await asyncio.to_thread(upload.request):
+            try:
+                upload.answered(await self._transfer(request, timeout))
+            except StentorError as error:
+                upload.failed(error)
+        return upload.id
+
+    async def download(self, conversation: str, file: str, *, timeout: float | None = None) -> AsyncIterator[bytes]:
+        """The bytes of the file with this id, in pieces of up to 4 MiB."""
+        download = Download(conversation, file)
+        while request := download.request():
+            yield download.answered(await self._transfer(request, timeout))
+
+    def stream_answer(self, message: v1.Send, *, on_error: OnError = log_error) -> AsyncAnswerWriter:
+        """Begins a bot's answer that readers see while it grows. `message` has the fields of the message that ends it.
+
+        `on_error` hears of each part that has failed. The message has the whole text anyway.
+        """
+        return AsyncAnswerWriter(self, message, on_error)
 
     async def consume_feed(
         self,
@@ -198,30 +310,41 @@ async def _read(stream: Any) -> Any:
         raise silent_gateway() from None
 
 
-class AsyncSubscription:
+class _Stream(Generic[Response]):
+    def __init__(self, client: AsyncClient, position: Position[Response]) -> None:
+        self._client, self._position = client, position
+
+    async def __aiter__(self) -> AsyncIterator[Response]:
+        backend, position = self._client._backend, self._position
+        while True:
+            try:
+                token = await self._client._next_token(position.failures, backend._timeout)
+                gateway = position.failures.gateway()
+                with traced(backend._on_attempt, position.path, gateway, token) as headers:
+                    channel = backend._channel(gateway)
+                    rpc: Any = channel.unary_stream(gateway.prefix + position.path, None, position.response.FromString)
+                    stream = rpc(position.request(), metadata=headers)
+                    try:
+                        while (response := await _read(stream)) is not grpc.aio.EOF:
+                            if position.advance(response):
+                                yield response
+                    finally:
+                        stream.cancel()
+                    raise StentorError("UNAVAILABLE", "the gateway has ended the stream", retryable=True)
+            except StentorError as error:
+                await asyncio.sleep(position.failed(error))
+
+
+class AsyncSubscription(_Stream[v1.SubscribeResponse]):
     """`Subscription` for `async for`. Leave the loop or cancel its task to end it."""
 
-    def __init__(self, client: AsyncClient, position: StreamPosition) -> None:
-        self._client, self._position = client, position
+    _position: StreamPosition
 
     @property
     def cursors(self) -> list[v1.Cursor]:
         """The position after the responses so far. A later subscription continues from it."""
         return self._position.cursors()
 
-    async def __aiter__(self) -> AsyncIterator[v1.SubscribeResponse]:
-        while True:
-            try:
-                timeout = self._client._backend._timeout
-                channel, prefix, metadata = await self._client._begin(self._position.failures, timeout)
-                rpc: Any = channel.unary_stream(prefix + SUBSCRIBE, None, v1.SubscribeResponse.FromString)
-                stream = rpc(self._position.request(), metadata=metadata)
-                try:
-                    while (response := await _read(stream)) is not grpc.aio.EOF:
-                        if self._position.advance(response):
-                            yield response
-                finally:
-                    stream.cancel()
-                raise StentorError("UNAVAILABLE", "the gateway has ended the stream", retryable=True)
-            except (grpc.RpcError, StentorError) as error:
-                await asyncio.sleep(self._position.failed(error_of(error)))
+
+class AsyncPresenceWatch(_Stream[v1.GetPresenceResponse]):
+    """`PresenceWatch` for `async for`."""

@@ -1,6 +1,8 @@
-"""The one exception of this package, and its conversion from gRPC's."""
+"""The one exception of this package, and its conversion from those of gRPC and HTTP."""
 
+import json
 import time
+from email.message import Message
 
 import grpc
 from google.protobuf.message import DecodeError
@@ -56,12 +58,33 @@ def error_of(cause: grpc.RpcError | StentorError) -> StentorError:
     else:
         reason = "BAD_CERTIFICATE" if any(words in message for words in _BAD_CERTIFICATE) else "UNAVAILABLE"
         error = StentorError(reason, message, retryable=True, outcome_unknown=not message.startswith(_NOT_CONNECTED))
-    error.retry_after = max(until_ms / 1000 - time.time(), 0.0)
-    # `untilMs` is exact but depends on this machine's clock. `retry-after` is rounded up to seconds.
-    if (asked := trailers.get("retry-after", "")).isdigit():
-        error.retry_after = min(max(error.retry_after, int(asked) - 1), int(asked))
+    error.retry_after = _retry_after(until_ms, trailers.get("retry-after", ""))
     error.__cause__ = cause
     return error
+
+
+def error_of_http(status: int, headers: Message, body: bytes) -> StentorError:
+    """The refusal of a file request. One without a reason comes from a proxy."""
+    try:
+        found = json.loads(body)
+        message, until_ms = str(found["message"]), int(found["details"][0]["debug"]["metadata"].get("untilMs", 0))
+    except (ValueError, LookupError, TypeError, AttributeError):
+        message, until_ms = f"HTTP status {status}", 0
+    if reason := headers.get("stentor-reason"):
+        retryable = status in (423, 503) or reason == "WRONG_OFFSET"
+        error = StentorError(reason, message, retryable=retryable, outcome_unknown=reason in _IN_DOUBT)
+    elif status >= 500 or status in (408, 429):
+        error = StentorError("UNAVAILABLE", message, retryable=True, outcome_unknown=True)
+    else:
+        error = StentorError({401: "UNAUTHENTICATED", 403: "PERMISSION_DENIED"}.get(status, "MALFORMED"), message)
+    error.retry_after = _retry_after(until_ms, headers.get("retry-after", ""))
+    return error
+
+
+def _retry_after(until_ms: int, asked: str | bytes) -> float:
+    """`untilMs` is exact but depends on this machine's clock. `retry-after` is rounded up to seconds."""
+    left = max(until_ms / 1000 - time.time(), 0.0)
+    return min(max(left, int(asked) - 1), int(asked)) if asked.isdigit() else left
 
 
 def _error_info(status: str | bytes | None) -> error_details_pb2.ErrorInfo | None:

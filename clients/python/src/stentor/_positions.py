@@ -1,16 +1,17 @@
-"""Where a subscription, a feed consumer and a walk through history stand. It does no I/O."""
+"""Where a stream, a feed consumer and a walk through history stand. It does no I/O."""
 
 import logging
 import math
 import time
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
+from typing import Generic
 
 from . import v1
 from ._errors import StentorError
-from ._retry import Failures, Gateways
+from ._retry import Failures, Gateways, Response
 
 OnError = Callable[[StentorError], None]
-SUBSCRIBE = "/stentor.v1.Messages/Subscribe"
 # Short, so that one unavailable shard does not stop the pulls from the others.
 ACK_TIMEOUT_S = 5
 LAST_ACK_TIMEOUT_S = 15
@@ -47,15 +48,43 @@ def turn_history(request: v1.HistoryRequest, page: v1.HistoryResponse) -> tuple[
     return events, bound > 0 and not request.HasField("around_ms") and not request.seqs
 
 
-class StreamPosition:
-    def __init__(self, gateways: Gateways, request: v1.SubscribeRequest | None, on_error: OnError) -> None:
+class Position(ABC, Generic[Response]):
+    """Of a server stream that reconnects."""
+
+    def __init__(self, gateways: Gateways, path: str, response: type[Response], on_error: OnError) -> None:
         self.failures = Failures(gateways)
+        self.path, self.response = path, response
+        self._on_error = on_error
+
+    @abstractmethod
+    def request(self) -> bytes:
+        """That of the next connection."""
+
+    @abstractmethod
+    def advance(self, response: Response) -> bool:
+        """Returns whether the caller gets this response."""
+
+    def failed(self, error: StentorError) -> float:
+        """Returns the seconds before the next attempt, or raises the error."""
+        error.outcome_unknown = False
+        # A stream that waits for its only shard sends nothing, not even keep-alives.
+        if error.reason == "UNAVAILABLE":
+            self.failures.allow_renewal()
+        pause = self.failures.add(error)
+        if pause is None:
+            raise error
+        self._on_error(error)
+        return pause
+
+
+class StreamPosition(Position[v1.SubscribeResponse]):
+    def __init__(self, gateways: Gateways, request: v1.SubscribeRequest | None, on_error: OnError) -> None:
+        super().__init__(gateways, "/stentor.v1.Messages/Subscribe", v1.SubscribeResponse, on_error)
         self._request = v1.SubscribeRequest(keep_alive=True)
         self._request.MergeFrom(request or v1.SubscribeRequest())
         self._cursors = {cursor.conversation: cursor.seq for cursor in self._request.cursors}
         # The reasons of refused conversations, oldest first. Their cursors stay, since the user may return.
         self._refused: dict[str, str] = {}
-        self._on_error = on_error
 
     def cursors(self) -> list[v1.Cursor]:
         return [v1.Cursor(conversation=name, seq=seq) for name, seq in self._cursors.copy().items()]
@@ -89,17 +118,23 @@ class StreamPosition:
             del self._refused[oldest], self._cursors[oldest]
         return bool(response.ListFields())
 
-    def failed(self, error: StentorError) -> float:
-        """Returns the seconds before the next attempt, or raises the error."""
-        error.outcome_unknown = False
-        # A stream that waits for its only shard sends nothing, not even keep-alives.
-        if error.reason == "UNAVAILABLE":
-            self.failures.allow_renewal()
-        pause = self.failures.add(error)
-        if pause is None:
-            raise error
-        self._on_error(error)
-        return pause
+
+class PresencePosition(Position[v1.GetPresenceResponse]):
+    def __init__(self, gateways: Gateways, request: v1.GetPresenceRequest, on_error: OnError) -> None:
+        super().__init__(gateways, "/stentor.v1.Presence/Watch", v1.GetPresenceResponse, on_error)
+        self._request = v1.GetPresenceRequest(keep_alive=True)
+        self._request.MergeFrom(request)
+        self._is_first = True
+
+    def request(self) -> bytes:
+        self._is_first = True
+        return self._request.SerializeToString()
+
+    def advance(self, response: v1.GetPresenceResponse) -> bool:
+        """Later empty responses are keep-alives."""
+        self.failures.reset()
+        is_first, self._is_first = self._is_first, False
+        return is_first or bool(response.users)
 
 
 class FeedPosition:

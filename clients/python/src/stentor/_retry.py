@@ -1,7 +1,6 @@
 """Decides whether, when and where a call is repeated (docs/sdks/backends.md, "Retries"). It does no I/O."""
 
 import random
-import re
 import time
 import uuid
 from collections.abc import Iterator, Sequence
@@ -21,8 +20,8 @@ Response = TypeVar("Response", bound=Message)
 _MAX_REQUEST_BYTES = 4 << 20
 _MIN_ATTEMPT_S = 10
 _FIRST_BACKOFF_S, _MAX_BACKOFF_S = 0.05, 2
-# Retryable only with another send number.
-_OF_SEND_NUMBERS = ("OUT_OF_ORDER", "SEND_NO_TAKEN", "TOO_MANY_OPEN_SENDS")
+# Retryable only with another send number or offset.
+_NEED_ANOTHER_REQUEST = ("OUT_OF_ORDER", "SEND_NO_TAKEN", "TOO_MANY_OPEN_SENDS", "WRONG_OFFSET")
 
 CHANNEL_OPTIONS = [
     ("grpc.max_receive_message_length", 64 << 20),
@@ -53,16 +52,14 @@ class Method(Generic[Request, Response]):
         return copied
 
 
-def authorization(token: str) -> tuple[tuple[str, str]]:
-    if not re.fullmatch("[!-~]*", token := token.strip()):
-        raise StentorError("UNAUTHENTICATED", "the token has characters that no token has")
-    return (("authorization", f"Bearer {token}"),)
-
-
 class Gateway(NamedTuple):
     target: str
     prefix: str
     is_secure: bool
+
+    @property
+    def url(self) -> str:
+        return f"{'https' if self.is_secure else 'http'}://{self.target}{self.prefix}"
 
 
 class Gateways:
@@ -106,11 +103,16 @@ class Failures:
         """The next refusal of a token is not one in a row."""
         self._has_renewed = False
 
-    def begin(self) -> tuple[Gateway, bool]:
-        """The gateway of the next attempt, and whether that needs a new token."""
-        self._index, self._began = self._gateways.current, time.monotonic()
+    def take_renewal(self) -> bool:
+        """Begins an attempt. Returns whether it needs a new token."""
+        self.gateway()
         renew, self._must_renew = self._must_renew, False
-        return self._gateways.all[self._index], renew
+        return renew
+
+    def gateway(self) -> Gateway:
+        """Selects the gateway of an attempt that is sent now."""
+        self._index, self._began = self._gateways.current, time.monotonic()
+        return self._gateways.all[self._index]
 
     def record(self, error: "StentorError | v1.Refusal | None", wait: float) -> None:
         """Gives the retry budget the result of an attempt, which had asked the server to wait `wait` seconds."""
@@ -121,7 +123,7 @@ class Failures:
         if error.reason in ("TOKEN_EXPIRED", "TOKEN_REVOKED"):
             self._must_renew, self._has_renewed = not self._has_renewed, True
             return 0 if self._must_renew else None
-        if not error.retryable or error.reason in _OF_SEND_NUMBERS:
+        if not error.retryable or error.reason in _NEED_ANOTHER_REQUEST:
             return None
         if error.reason != "RATE_LIMITED":
             self._gateways.leave(self._index)
@@ -134,43 +136,34 @@ class Failures:
         return random.uniform(ceiling / 2, ceiling)
 
 
-class Call(Generic[Request, Response]):
-    """One unary call. Every attempt has the same client id."""
+class Retries:
+    """The attempts of one request. `wait` is how long it asks the server to wait."""
 
-    def __init__(
-        self, gateways: Gateways, method: Method[Request, Response], request: Request | None, timeout: float
-    ) -> None:
+    def __init__(self, gateways: Gateways, name: str, retry: int, timeout: float, wait: float = 0) -> None:
+        self.name = name
         self.failures = Failures(gateways)
         self.is_over = False
+        # Long polls would keep the slots from other calls.
+        self.needs_slot = wait == 0
         self._gateways = gateways
         gateways.budgets[gateways.current].first_attempt()
-        self._request: Any = cast(Any, method.copy(request))
-        self._retry = method.retry
-        self._timeout = timeout
-        self._wait: float = getattr(request, "wait_ms", 0) / 1000
-        self._deadline = time.monotonic() + timeout + self._wait
+        self._retry, self._timeout, self._wait = retry, timeout, wait
+        self._deadline = time.monotonic() + timeout + wait
         self._is_unknown = False
-        if method.retry == v1.RETRY_KEYED and not self._request.client_id and not getattr(request, "send_no", 0):
-            self._request.client_id = uuid.uuid4().hex
-            if getattr(self._request, "first_try_ms", None) == 0:
-                self._request.first_try_ms = time.time_ns() // 1_000_000
-
-    @property
-    def request(self) -> bytes:
-        encoded: bytes = self._request.SerializeToString()
-        # By gRPC, the server's refusal would look like a lost connection.
-        if len(encoded) > _MAX_REQUEST_BYTES:
-            raise StentorError("BODY_TOO_LARGE", f"the request has {len(encoded)} bytes; the limit is 4 MiB")
-        return encoded
 
     @property
     def attempt_timeout(self) -> float:
-        return min(max(self._timeout / 3, _MIN_ATTEMPT_S) + self._wait, self._left())
+        return min(max(self._timeout / 3, _MIN_ATTEMPT_S) + self._wait, self.left())
 
-    def _left(self) -> float:
+    def left(self) -> float:
         return self._deadline - time.monotonic()
 
-    def answered(self, response: Response) -> Iterator[float]:
+    def no_slot(self) -> StentorError:
+        """Ends the call without blaming a gateway."""
+        self.is_over = True
+        return StentorError("UNAVAILABLE", "the call has waited for earlier ones until its timeout", retryable=True)
+
+    def answered(self, response: object) -> Iterator[float]:
         """Yields the pauses before a batch with retryable items is repeated. Sets `is_over` if it is the result."""
         results = response.results if isinstance(response, v1.BatchResponse) else []
         refusal = next((item.refusal for item in results if item.refusal.retryable), None)
@@ -184,24 +177,55 @@ class Call(Generic[Request, Response]):
     def failed(self, error: StentorError) -> Iterator[float]:
         """Yields the pauses before the next attempt, or raises the error."""
         self._is_unknown |= error.outcome_unknown and self._retry != v1.RETRY_READ
-        self.failures.record(error, self._wait)
-        pause = self.failures.add(error)
-        if pause is None or (self._is_unknown and self._retry == v1.RETRY_UNSPECIFIED):
-            self.is_over = True
-        else:
-            yield from self._pauses(pause, reserve=0)
-        if self.is_over:
-            error.outcome_unknown = self._is_unknown
-            error.client_id = getattr(self._request, "client_id", "")
-            error.first_try_ms = getattr(self._request, "first_try_ms", 0)
-            raise error
-        if self._is_unknown and hasattr(self._request, "allow_missing"):
-            self._request.allow_missing = True
+        if not self.is_over:
+            self.failures.record(error, self._wait)
+            pause = self.failures.add(error)
+            if pause is not None and not (self._is_unknown and self._retry == v1.RETRY_UNSPECIFIED):
+                yield from self._pauses(pause, reserve=0)
+                if not self.is_over:
+                    return
+        error.outcome_unknown = self._is_unknown
+        raise error
 
     def _pauses(self, pause: float, reserve: float) -> Iterator[float]:
         """Yields `pause`, and more until the retry budget admits a retry or only `reserve` seconds would be left."""
-        while pause < self._left() - reserve:
+        while pause < self.left() - reserve:
             yield pause
             if not (pause := self._gateways.budgets[self._gateways.current].delay()):
                 return
         self.is_over = True
+
+
+class Call(Retries):
+    """One unary call. Every attempt has the same client id."""
+
+    def __init__(
+        self, gateways: Gateways, method: Method[Request, Response], request: Request | None, timeout: float
+    ) -> None:
+        super().__init__(gateways, method.path, method.retry, timeout, getattr(request, "wait_ms", 0) / 1000)
+        self._request: Any = cast(Any, method.copy(request))
+        if method.retry == v1.RETRY_KEYED and not self._request.client_id and not getattr(request, "send_no", 0):
+            self._request.client_id = uuid.uuid4().hex
+            if getattr(self._request, "first_try_ms", None) == 0:
+                self._request.first_try_ms = time.time_ns() // 1_000_000
+
+    @property
+    def request(self) -> bytes:
+        encoded: bytes = self._request.SerializeToString()
+        # By gRPC, the server's refusal would look like a lost connection.
+        if len(encoded) > _MAX_REQUEST_BYTES:
+            raise StentorError("BODY_TOO_LARGE", f"the request has {len(encoded)} bytes; the limit is 4 MiB")
+        return encoded
+
+    def failed(self, error: StentorError) -> Iterator[float]:
+        error.client_id = getattr(self._request, "client_id", "")
+        error.first_try_ms = getattr(self._request, "first_try_ms", 0)
+        yield from super().failed(error)
+        if self._is_unknown and hasattr(self._request, "allow_missing"):
+            self._request.allow_missing = True
+
+
+def checked_slots(count: int) -> int:
+    if not isinstance(count, int) or count < 1:
+        raise StentorError("MALFORMED", "`max_concurrent_calls` must be 1 or more")
+    return count

@@ -6,30 +6,57 @@ import os
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any, Self
+from typing import IO, Any, Generic, Self, TypeVar
 
 import grpc
 
 from . import v1
-from ._errors import StentorError, error_of, token_unavailable
+from ._answer import AnswerWriter
+from ._attempt import AttemptHook, Headers, traced
+from ._errors import StentorError, token_unavailable
+from ._files import Download, FileRequest, FileResponse, Kind, Upload
 from ._positions import (
     ACK_TIMEOUT_S,
     LAST_ACK_TIMEOUT_S,
     MAX_SILENCE_S,
-    SUBSCRIBE,
     FeedPosition,
     OnError,
+    Position,
+    PresencePosition,
     StreamPosition,
     log_error,
     silent_gateway,
     turn_history,
 )
-from ._retry import CHANNEL_OPTIONS, Call, Failures, Gateway, Gateways, Method, Request, Response, authorization
+from ._retry import (
+    CHANNEL_OPTIONS,
+    Call,
+    Failures,
+    Gateway,
+    Gateways,
+    Method,
+    Request,
+    Response,
+    Retries,
+    checked_slots,
+)
+from ._runtime import cooperate_with_gevent
 from ._services import Services
 from ._signer import ShortTokens, Signer
 
 _PULL = Method("/stentor.v1.Feed/Pull", v1.RETRY_IDEMPOTENT, v1.PullRequest, v1.PullResponse)
 _STOP_CHECK_S = 0.1
+_Result = TypeVar("_Result")
+
+
+class _Process:
+    """What does not survive a fork: channels, and the locks and slots that other threads held."""
+
+    def __init__(self, slots: int) -> None:
+        self.pid = os.getpid()
+        self.channels: dict[Gateway, grpc.Channel] = {}
+        self.lock = threading.Lock()
+        self.slots = threading.Semaphore(slots)
 
 
 class Backend:
@@ -41,6 +68,10 @@ class Backend:
         signer: Needed for `as_user` and `as_admin`.
         timeout: Seconds for a call with all its retries.
         token_lifetime: Seconds for which the tokens of `as_user` and `as_admin` are valid.
+        max_concurrent_calls: Further calls wait for their turn, within their timeout. Streams and long polls do not
+            count.
+        on_attempt: Runs before each attempt, and can add headers. A function that it returns runs after the attempt,
+            with its error or `None`.
     """
 
     def __init__(
@@ -51,13 +82,14 @@ class Backend:
         signer: Signer | None = None,
         timeout: float = 30,
         token_lifetime: float = 300,
+        max_concurrent_calls: int = 100,
+        on_attempt: AttemptHook | None = None,
     ) -> None:
         self._gateways = Gateways(url)
         self._ca = ca.encode() if isinstance(ca, str) else ca
         self._signer, self._timeout, self._token_lifetime = signer, timeout, token_lifetime
-        self._channels: dict[Gateway, grpc.Channel] = {}
-        self._lock = threading.Lock()
-        self._pid = os.getpid()
+        self._slots, self._on_attempt = checked_slots(max_concurrent_calls), on_attempt
+        self._owner = _Process(self._slots)
         self._is_closed = False
 
     def as_user(self, user: str, device: str = "") -> "Client":
@@ -74,10 +106,11 @@ class Backend:
 
     def close(self) -> None:
         """Ends the connections. Calls fail with `CLOSED` from then on."""
-        with self._lock:
+        process = self._process()
+        with process.lock:
             self._is_closed = True
-            while self._channels:
-                self._channels.popitem()[1].close()
+            while process.channels:
+                process.channels.popitem()[1].close()
 
     def __enter__(self) -> Self:
         return self
@@ -85,20 +118,41 @@ class Backend:
     def __exit__(self, *_: object) -> None:
         self.close()
 
+    def _process(self) -> _Process:
+        if self._owner.pid != os.getpid():
+            self._owner = _Process(self._slots)
+        return self._owner
+
+    def _check_open(self) -> None:
+        if self._is_closed:
+            raise StentorError("CLOSED", "the backend is closed")
+
     def _channel(self, gateway: Gateway) -> grpc.Channel:
-        with self._lock:
-            # A channel does not survive the fork of a web server's workers.
-            if self._pid != os.getpid():
-                self._pid, self._channels = os.getpid(), {}
-            if self._is_closed:
-                raise StentorError("CLOSED", "the backend is closed")
-            if gateway not in self._channels:
-                self._channels[gateway] = (
+        process = self._process()
+        if gateway not in process.channels:
+            cooperate_with_gevent()
+        with process.lock:
+            self._check_open()
+            if gateway not in process.channels:
+                process.channels[gateway] = (
                     grpc.secure_channel(gateway.target, grpc.ssl_channel_credentials(self._ca), CHANNEL_OPTIONS)
                     if gateway.is_secure
                     else grpc.insecure_channel(gateway.target, CHANNEL_OPTIONS)
                 )
-            return self._channels[gateway]
+            return process.channels[gateway]
+
+    @contextlib.contextmanager
+    def _slot(self, retries: Retries) -> Iterator[None]:
+        slots = self._process().slots if retries.needs_slot else threading.Semaphore()
+        if not slots.acquire(timeout=min(max(retries.left(), 0), threading.TIMEOUT_MAX)):
+            raise retries.no_slot()
+        try:
+            # An attempt without time would only blame the gateway.
+            if retries.left() <= 0:
+                raise retries.no_slot()
+            yield
+        finally:
+            slots.release()
 
 
 class Client(Services):
@@ -107,13 +161,32 @@ class Client(Services):
     def __init__(self, backend: Backend, token: Callable[[bool], str]) -> None:
         self._backend, self._token = backend, token
 
-    def _begin(self, failures: Failures) -> tuple[grpc.Channel, str, tuple[tuple[str, str]]]:
-        gateway, renew = failures.begin()
+    def _next_token(self, failures: Failures) -> str:
         try:
-            token = self._token(renew)
+            return self._token(failures.take_renewal())
         except Exception as error:
             raise token_unavailable(error) from error
-        return self._backend._channel(gateway), gateway.prefix, authorization(token)
+
+    def _repeat(
+        self, retries: Retries, send: Callable[[Gateway, Headers], _Result], stop: threading.Event | None = None
+    ) -> _Result:
+        while not (stop and stop.is_set()):
+            try:
+                # The token comes first, since its function may itself make a call.
+                token = self._next_token(retries.failures)
+                with self._backend._slot(retries):
+                    gateway = retries.failures.gateway()
+                    with traced(self._backend._on_attempt, retries.name, gateway, token) as headers:
+                        result = send(gateway, headers)
+                pauses = retries.answered(result)
+            except StentorError as error:
+                pauses = retries.failed(error)
+            for pause in pauses:
+                if (stop.wait if stop else time.sleep)(pause):
+                    break
+            if retries.is_over:
+                return result
+        raise StentorError("CANCELLED", "the call was cancelled")
 
     def _call(
         self,
@@ -123,24 +196,25 @@ class Client(Services):
         stop: threading.Event | None = None,
     ) -> Response:
         call = Call(self._backend._gateways, method, request, self._backend._timeout if timeout is None else timeout)
-        while not (stop and stop.is_set()):
-            try:
-                channel, prefix, metadata = self._begin(call.failures)
-                rpc: Any = channel.unary_unary(prefix + method.path, None, method.response.FromString)
-                response: Response = (
-                    _result(rpc.future(call.request, call.attempt_timeout, metadata), stop)
-                    if stop
-                    else rpc(call.request, call.attempt_timeout, metadata)
-                )
-                pauses = call.answered(response)
-            except (grpc.RpcError, StentorError) as error:
-                pauses = call.failed(error_of(error))
-            for pause in pauses:
-                if (stop.wait if stop else time.sleep)(pause):
-                    break
-            if call.is_over:
-                return response
-        raise StentorError("CANCELLED", "the call was cancelled")
+
+        def send(gateway: Gateway, headers: Headers) -> Response:
+            channel = self._backend._channel(gateway)
+            rpc: Any = channel.unary_unary(gateway.prefix + method.path, None, method.response.FromString)
+            arguments = call.request, call.attempt_timeout, headers
+            response: Response = _result(rpc.future(*arguments), stop) if stop else rpc(*arguments)
+            return response
+
+        return self._repeat(call, send, stop)
+
+    def _transfer(self, request: FileRequest, timeout: float | None) -> FileResponse:
+        backend = self._backend
+        backend._check_open()
+        retries = Retries(
+            backend._gateways, request.name, request.retry, backend._timeout if timeout is None else timeout
+        )
+        return self._repeat(
+            retries, lambda gateway, headers: request.send(gateway.url, backend._ca, headers, retries.attempt_timeout)
+        )
 
     def _pages(
         self, method: Method[Request, Response], request: Request | None, timeout: float | None
@@ -164,6 +238,42 @@ class Client(Services):
     def subscribe(self, request: v1.SubscribeRequest | None = None, *, on_error: OnError = log_error) -> "Subscription":
         """`on_error` hears of each error from which the subscription recovers."""
         return Subscription(self, StreamPosition(self._backend._gateways, request, on_error))
+
+    def watch_presence(self, request: v1.GetPresenceRequest, *, on_error: OnError = log_error) -> "PresenceWatch":
+        """The presence of all selected users, and then each change. After a reconnect, all of them come again."""
+        return PresenceWatch(self, PresencePosition(self._backend._gateways, request, on_error))
+
+    def upload(
+        self,
+        conversation: str,
+        content: bytes | IO[bytes],
+        *,
+        name: str = "",
+        content_type: str = "",
+        kind: Kind = "",
+        timeout: float | None = None,
+    ) -> str:
+        """Returns the file's id, for `files` of a message. A file is read from its current position, piece by piece."""
+        upload = Upload(conversation, content, name, content_type, kind)
+        while request := upload.request():
+            try:
+                upload.answered(self._transfer(request, timeout))
+            except StentorError as error:
+                upload.failed(error)
+        return upload.id
+
+    def download(self, conversation: str, file: str, *, timeout: float | None = None) -> Iterator[bytes]:
+        """The bytes of the file with this id, in pieces of up to 4 MiB."""
+        download = Download(conversation, file)
+        while request := download.request():
+            yield download.answered(self._transfer(request, timeout))
+
+    def stream_answer(self, message: v1.Send, *, on_error: OnError = log_error) -> AnswerWriter:
+        """Begins a bot's answer that readers see while it grows. `message` has the fields of the message that ends it.
+
+        `on_error` hears of each part that has failed. The message has the whole text anyway.
+        """
+        return AnswerWriter(self, message, on_error)
 
     def consume_feed(
         self,
@@ -248,7 +358,7 @@ class _Reader:
         self._closed = threading.Event()
         threading.Thread(target=self._watch, name="stentor-silence", daemon=True).start()
 
-    def read(self) -> v1.SubscribeResponse | None:
+    def read(self) -> Any:
         self._waiting_since = time.monotonic()
         try:
             return next(self._stream, None)
@@ -274,21 +384,11 @@ class _Reader:
                 self.close()
 
 
-class Subscription:
-    """Iterates over each event once and in order, also across lost gateways and expired tokens.
-
-    The iteration raises only a final refusal. `close` ends it, also from another thread.
-    """
-
-    def __init__(self, client: Client, position: StreamPosition) -> None:
+class _Stream(Generic[Response]):
+    def __init__(self, client: Client, position: Position[Response]) -> None:
         self._client, self._position = client, position
         self._closed = threading.Event()
         self._stream: Any = None
-
-    @property
-    def cursors(self) -> list[v1.Cursor]:
-        """The position after the responses so far. A later subscription continues from it."""
-        return self._position.cursors()
 
     def close(self) -> None:
         self._closed.set()
@@ -301,20 +401,42 @@ class Subscription:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def __iter__(self) -> Iterator[v1.SubscribeResponse]:
+    def __iter__(self) -> Iterator[Response]:
         while not self._closed.is_set():
             try:
                 yield from self._follow()
-                raise StentorError("UNAVAILABLE", "the gateway has ended the stream", retryable=True)
-            except (grpc.RpcError, StentorError) as error:
+            except StentorError as error:
                 if not self._closed.is_set():
-                    self._closed.wait(self._position.failed(error_of(error)))
+                    self._closed.wait(self._position.failed(error))
 
-    def _follow(self) -> Iterator[v1.SubscribeResponse]:
-        channel, prefix, metadata = self._client._begin(self._position.failures)
-        rpc: Any = channel.unary_stream(prefix + SUBSCRIBE, None, v1.SubscribeResponse.FromString)
-        self._stream = rpc(self._position.request(), metadata=metadata)
-        with contextlib.closing(_Reader(self._stream)) as reader:
-            while not self._closed.is_set() and (response := reader.read()) is not None:
-                if self._position.advance(response):
-                    yield response
+    def _follow(self) -> Iterator[Response]:
+        backend, position = self._client._backend, self._position
+        token, gateway = self._client._next_token(position.failures), position.failures.gateway()
+        with traced(backend._on_attempt, position.path, gateway, token) as headers:
+            channel = backend._channel(gateway)
+            rpc: Any = channel.unary_stream(gateway.prefix + position.path, None, position.response.FromString)
+            self._stream = rpc(position.request(), metadata=headers)
+            with contextlib.closing(_Reader(self._stream)) as reader:
+                while not self._closed.is_set() and (response := reader.read()) is not None:
+                    if position.advance(response):
+                        yield response
+            if not self._closed.is_set():
+                raise StentorError("UNAVAILABLE", "the gateway has ended the stream", retryable=True)
+
+
+class Subscription(_Stream[v1.SubscribeResponse]):
+    """Iterates over each event once and in order, also across lost gateways and expired tokens.
+
+    The iteration raises only a final refusal. `close` ends it, also from another thread.
+    """
+
+    _position: StreamPosition
+
+    @property
+    def cursors(self) -> list[v1.Cursor]:
+        """The position after the responses so far. A later subscription continues from it."""
+        return self._position.cursors()
+
+
+class PresenceWatch(_Stream[v1.GetPresenceResponse]):
+    """Iterates over changes of presence. It reconnects and ends as a `Subscription` does."""

@@ -6,11 +6,15 @@ import type { FeedHandler } from "../feed.js";
 import { type FeedCalls, type LoopOptions, runFeed } from "../feed-loop.js";
 import * as api from "../gen/stentor/v1/api_pb.js";
 import type { Event } from "../gen/stentor/v1/event_pb.js";
+import { type AnswerOptions, AnswerWriter } from "./answer.js";
 import { CallError } from "./errors.js";
+import { download, type UploadOptions, upload } from "./files.js";
+import { checkOptions, type Names, type OnUnknown, refuse, warn } from "./options.js";
 import { type Caller, type CallOptions, call, type TokenSource } from "./retry.js";
 import type { Claims, Signer } from "./signer.js";
-import { type SubscribeOptions, Subscription } from "./subscription.js";
-import { Transport } from "./transport.js";
+import { type SubscribeOptions, watchPresence } from "./stream.js";
+import { Subscription } from "./subscription.js";
+import { type AttemptHook, Transport } from "./transport.js";
 
 /** Short, so that one unavailable shard does not stop the pulls from the others. */
 const ACK_TIMEOUT_MS = 5_000;
@@ -27,16 +31,51 @@ export interface BackendOptions {
   timeoutMs?: number;
   /** Of the tokens of `asUser` and `asAdmin`; by default 5 minutes. */
   tokenLifetimeMs?: number;
+  /** Further calls wait for their turn, within their timeout; by default 100. Streams and long polls do not count. */
+  maxConcurrentCalls?: number;
+  /** Adds headers to each attempt, and traces it. */
+  onAttempt?: AttemptHook;
 }
 
-/** Keeps the connections. Make one for each process; clients are cheap. */
+const BACKEND_OPTIONS: Names<BackendOptions> = {
+  url: true,
+  ca: true,
+  signer: true,
+  timeoutMs: true,
+  tokenLifetimeMs: true,
+  maxConcurrentCalls: true,
+  onAttempt: true,
+};
+
+const FEED_OPTIONS: Names<LoopOptions> = {
+  group: true,
+  part: true,
+  parts: true,
+  maxEntries: true,
+  withoutContent: true,
+  skipExpired: true,
+  ackEveryMs: true,
+  signal: true,
+  onError: true,
+};
+
+/** Makes a backend that refuses unknown options and request fields with `MALFORMED`. `new Backend` only warns of them. */
+export function createBackend(options: BackendOptions): Backend {
+  return new Backend(options, refuse);
+}
+
+/** Keeps the connections. Make one for each process, with `createBackend`; clients are cheap. */
 export class Backend {
   readonly #transport: Transport;
   readonly #options: BackendOptions;
+  readonly #onUnknown: OnUnknown;
 
-  constructor(options: BackendOptions) {
-    this.#transport = new Transport([options.url].flat(), options.ca);
+  constructor(options: BackendOptions, onUnknown: OnUnknown = warn) {
+    checkOptions("a backend", options, BACKEND_OPTIONS, onUnknown);
+    const { url, ca, maxConcurrentCalls = 100, onAttempt } = options;
+    this.#transport = new Transport([url].flat(), ca, maxConcurrentCalls, onAttempt);
     this.#options = { ...options };
+    this.#onUnknown = onUnknown;
   }
 
   /** A client with the rights and rates of this user. Only send numbers and device settings need a `device`. */
@@ -66,7 +105,8 @@ export class Backend {
   }
 
   #client(token: TokenSource): BackendClient {
-    return new BackendClient({ transport: this.#transport, token, timeoutMs: this.#options.timeoutMs ?? 30_000 });
+    const timeoutMs = this.#options.timeoutMs ?? 30_000;
+    return new BackendClient({ transport: this.#transport, token, timeoutMs, onUnknown: this.#onUnknown });
   }
 }
 
@@ -192,8 +232,35 @@ export class BackendClient {
     return new Subscription(this.#caller, request, options);
   }
 
+  /** The presence of all selected users, and then each change. After a reconnect, all of them come again. */
+  watchPresence(
+    request: MessageInitShape<typeof api.Presence.method.watch.input>,
+    options: SubscribeOptions = {},
+  ): AsyncGenerator<MessageShape<typeof api.Presence.method.watch.output>> {
+    return watchPresence(this.#caller, request, options);
+  }
+
+  /** Returns the file's id, for `files` of a message. `fs.openAsBlob` gives a `Blob` that is read piece by piece. */
+  upload(conversation: string, content: Blob | Uint8Array, options: UploadOptions = {}): Promise<string> {
+    return upload(this.#caller, conversation, content, options);
+  }
+
+  /** The file's bytes, in pieces of up to 4 MiB. */
+  download(conversation: string, id: string, options: CallOptions = {}): AsyncGenerator<Uint8Array> {
+    return download(this.#caller, conversation, id, options);
+  }
+
+  /** Begins a bot's answer that readers see while it grows. `message` has the fields of the message that ends it. */
+  streamAnswer(
+    message: MessageInitShape<typeof api.Messages.method.send.input>,
+    options: AnswerOptions = {},
+  ): AnswerWriter {
+    return new AnswerWriter(this.#caller, message, options);
+  }
+
   /** Passes each batch of a feed group to `handle`, and acknowledges it after that has succeeded. */
   async consumeFeed(options: LoopOptions, handle: FeedHandler): Promise<void> {
+    checkOptions("consumeFeed", options, FEED_OPTIONS, this.#caller.onUnknown);
     const { pull, ack } = this.feed;
     const { signal } = options;
     const calls: FeedCalls = {

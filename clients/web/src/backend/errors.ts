@@ -1,5 +1,6 @@
 // The errors of calls, from Connect's JSON and from failed connections.
 
+import type { IncomingHttpHeaders } from "node:http";
 import { describe, refusal, StentorError } from "../error.js";
 import type { Refusal } from "../gen/stentor/v1/event_pb.js";
 
@@ -46,6 +47,18 @@ export function refused(status: number, body: ConnectError | undefined, retryAft
   // `untilMs` is exact but depends on this machine's clock. `Retry-After` is rounded up to seconds.
   error.retryAfterMs = askedMs > 0 ? Math.min(Math.max(leftMs, askedMs - 1000), askedMs) : leftMs;
   return error;
+}
+
+/** The refusal of a file request. A response to HEAD has no body, so a header has its reason. */
+export function refusedTransfer(
+  status: number,
+  body: ConnectError | undefined,
+  headers: IncomingHttpHeaders,
+): CallError {
+  const reason = headers["stentor-reason"];
+  if (body || typeof reason !== "string") return refused(status, body, headers["retry-after"]);
+  const debug = { domain: "stentor", reason, metadata: { retryable: String(status === 423 || status === 503) } };
+  return refused(status, { details: [{ debug }] }, headers["retry-after"]);
 }
 
 export function disconnected(cause: unknown, wasConnected: boolean): CallError {

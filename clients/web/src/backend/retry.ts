@@ -17,7 +17,8 @@ import { describe, refusal } from "../error.js";
 import { BatchResponseSchema, Retry, retry } from "../gen/stentor/v1/api_pb.js";
 import type { Refusal } from "../gen/stentor/v1/event_pb.js";
 import { CallError } from "./errors.js";
-import { damaged, type Transport } from "./transport.js";
+import { checkFields, checkOptions, type Names, type OnUnknown } from "./options.js";
+import { type Attempt, damaged, type Transport } from "./transport.js";
 
 export interface CallOptions {
   /** For the call with all its retries; by default that of the `Backend`. */
@@ -26,6 +27,8 @@ export interface CallOptions {
   signal?: AbortSignal;
 }
 
+export const CALL_OPTIONS: Names<CallOptions> = { timeoutMs: true, signal: true };
+
 /** `renew` is true after the server has refused the last token as expired or revoked. */
 export type TokenSource = (renew: boolean) => string | Promise<string>;
 
@@ -33,6 +36,17 @@ export interface Caller {
   transport: Transport;
   token: TokenSource;
   timeoutMs: number;
+  onUnknown: OnUnknown;
+}
+
+interface Policy<Result> extends CallOptions {
+  retryClass: Retry;
+  /** How long the request asks the server to wait. */
+  waitMs?: number;
+  /** The retryable refusal in a result, for which the request is repeated. */
+  refusalIn?(result: Result): Refusal | undefined;
+  /** Runs before a retry if an attempt may have taken effect. */
+  onDoubt?(): void;
 }
 
 interface CommonFields {
@@ -45,8 +59,8 @@ interface CommonFields {
 
 const MIN_ATTEMPT_MS = 10_000;
 const [FIRST_BACKOFF_MS, MAX_BACKOFF_MS] = [50, 2_000];
-/** Retryable only with another send number. */
-const OF_SEND_NUMBERS = ["OUT_OF_ORDER", "SEND_NO_TAKEN", "TOO_MANY_OPEN_SENDS"];
+/** Retryable only with another send number or offset. */
+const NEED_ANOTHER_REQUEST = ["OUT_OF_ORDER", "SEND_NO_TAKEN", "TOO_MANY_OPEN_SENDS", "WRONG_OFFSET"];
 
 /** The failures in a row of one call or stream. */
 export class Failures {
@@ -75,10 +89,15 @@ export class Failures {
       this.#hasRenewed = this.#mustRenew = true;
       return 0;
     }
-    if (!error.retryable || OF_SEND_NUMBERS.includes(error.reason)) return undefined;
+    if (!error.retryable || NEED_ANOTHER_REQUEST.includes(error.reason)) return undefined;
     if (error.reason !== "RATE_LIMITED") transport.leave(gateway);
     if (error.reason === "BAD_CERTIFICATE" && ++this.#badCertificates >= transport.urls.length) return undefined;
     return error.retryAfterMs + this.backoffMs();
+  }
+
+  reset(): void {
+    this.#count = this.#badCertificates = 0;
+    this.allowRenewal();
   }
 
   /** The next refusal of a token is not one in a row. */
@@ -95,8 +114,10 @@ export async function call<Input extends DescMessage, Output extends DescMessage
   caller: Caller,
   method: DescMethodUnary<Input, Output>,
   fields: MessageInitShape<Input>,
-  { timeoutMs = caller.timeoutMs, signal }: CallOptions = {},
+  options: CallOptions = {},
 ): Promise<MessageShape<Output>> {
+  checkOptions("a call", options, CALL_OPTIONS, caller.onUnknown);
+  checkFields(method.input, fields, caller.onUnknown);
   const message = checked(method.input, fields);
   const common: CommonFields = message as object;
   const retryClass = getOption(method, retry);
@@ -104,27 +125,49 @@ export async function call<Input extends DescMessage, Output extends DescMessage
     common.clientId = randomUUID();
     if (common.firstTryMs === 0n) common.firstTryMs = BigInt(Date.now());
   }
-  const waitMs = common.waitMs ?? 0;
+  const onDoubt = (): void => {
+    if (common.allowMissing === false) common.allowMissing = true;
+  };
+  const { timeoutMs, signal } = options;
+  const policy = { timeoutMs, signal, retryClass, waitMs: common.waitMs, refusalIn: retryableItem, onDoubt };
+  try {
+    return await withRetries<MessageShape<Output>>(caller, policy, async (attempt) =>
+      decode(method.output, await caller.transport.unary(attempt, method, toBinary(method.input, message))),
+    );
+  } catch (error) {
+    const key = { clientId: common.clientId ?? "", firstTryMs: common.firstTryMs ?? 0n };
+    throw error instanceof CallError ? Object.assign(error, key) : error;
+  }
+}
+
+export async function withRetries<Result>(
+  caller: Caller,
+  { retryClass, timeoutMs = caller.timeoutMs, signal, waitMs = 0, refusalIn, onDoubt }: Policy<Result>,
+  send: (attempt: Attempt) => Promise<Result>,
+): Promise<Result> {
+  const { transport } = caller;
   const deadline = performance.now() + timeoutMs + waitMs;
   const leftMs = (): number => deadline - performance.now();
   const failures = new Failures(caller);
+  // Long polls would keep the slots from other calls.
+  const slots = waitMs > 0 ? undefined : transport.slots;
   let maybeDone = false;
-  const { transport } = caller;
   transport.budget().firstAttempt();
   for (;;) {
-    const [gateway, beganAt] = [transport.current, performance.now()];
+    let [gateway, beganAt] = [transport.current, performance.now()];
     const record = (refused?: Refusal | CallError): void =>
       transport.budget(gateway).record(performance.now(), refused, performance.now() - beganAt - waitMs);
     try {
+      // The token comes first, since its function may itself make a call.
       const token = await within(failures.token(), leftMs(), signal);
+      if (slots && !(await slots.acquire(leftMs(), signal))) break;
+      [gateway, beganAt] = [transport.current, performance.now()];
       const attemptMs = Math.ceil(Math.min(Math.max(timeoutMs / 3, MIN_ATTEMPT_MS) + waitMs, leftMs()));
-      const request = toBinary(method.input, message);
-      const bytes = await transport.unary({ gateway, method, token, request, timeoutMs: attemptMs, signal });
-      const response = decode(method.output, bytes);
-      const refused = retryableItem(response);
+      const result = await send({ gateway, token, timeoutMs: attemptMs, signal }).finally(() => slots?.release());
+      const refused = refusalIn?.(result);
       record(refused);
       if (!refused || !(await waitForRetry(transport, failures.backoffMs(), deadline - timeoutMs / 2, signal)))
-        return response;
+        return result;
       maybeDone = true;
     } catch (caught) {
       if (!(caught instanceof CallError)) throw caught;
@@ -134,10 +177,12 @@ export async function call<Input extends DescMessage, Output extends DescMessage
       const pauseMs = failures.add(error, gateway);
       const isFinal = pauseMs === undefined || (maybeDone && retryClass === Retry.UNSPECIFIED);
       if (isFinal || !(await waitForRetry(transport, pauseMs, deadline, signal)))
-        throw Object.assign(error, { maybeDone, clientId: common.clientId ?? "", firstTryMs: common.firstTryMs ?? 0n });
-      if (maybeDone && common.allowMissing === false) common.allowMissing = true;
+        throw Object.assign(error, { maybeDone });
+      if (maybeDone) onDoubt?.();
     }
   }
+  const queued = refusal("UNAVAILABLE", "the call has waited for earlier ones until its timeout", true);
+  throw Object.assign(signal?.aborted ? cancelled(signal) : new CallError(queued), { maybeDone });
 }
 
 /** Waits for `pauseMs`, and then until the retry budget admits a retry. False if that would pass the deadline. */

@@ -2,6 +2,7 @@
 
 import { createPrivateKey, type KeyObject, sign } from "node:crypto";
 import { describe, failure } from "../error.js";
+import { checkOptions, type Names, warn } from "./options.js";
 
 export interface SignerOptions {
   app: string;
@@ -27,26 +28,43 @@ export interface Claims {
   extra?: Record<string, unknown>;
 }
 
+const SIGNER_OPTIONS: Names<SignerOptions> = { app: true, kid: true, key: true, issuer: true, audience: true };
+const CLAIMS: Names<Claims> = {
+  user: true,
+  device: true,
+  deviceKind: true,
+  admin: true,
+  guest: true,
+  lifetimeMs: true,
+  issuedAtMs: true,
+  extra: true,
+};
 const MAX_USER_BYTES = 128;
 const encode = (value: object): string => Buffer.from(JSON.stringify(value)).toString("base64url");
 
 export class Signer {
-  readonly #key: KeyObject;
+  readonly #key: KeyObject | string | Buffer;
   readonly #header: { alg: string; typ: string; kid: string };
   readonly #common: { app: string; iss?: string; aud?: string };
 
-  constructor({ app, kid, key, issuer, audience }: SignerOptions) {
+  constructor(options: SignerOptions) {
+    checkOptions("a signer", options, SIGNER_OPTIONS, warn);
+    const { app, kid, key, issuer, audience } = options;
     if (!app || !kid) throw failure("MALFORMED", "a signer needs `app` and `kid`");
+    let parsed: KeyObject;
     try {
-      this.#key = createPrivateKey(key);
+      parsed = createPrivateKey(key);
     } catch (error) {
       throw failure("MALFORMED", `the key is not a private key as PEM: ${describe(error)}`);
     }
-    this.#header = { alg: algorithmOf(this.#key), typ: "JWT", kid };
+    // There, `sign` takes no parsed key together with options.
+    this.#key = globalThis.navigator?.userAgent === "Cloudflare-Workers" ? key : parsed;
+    this.#header = { alg: algorithmOf(parsed), typ: "JWT", kid };
     this.#common = { app, iss: issuer || undefined, aud: audience || undefined };
   }
 
   sign(options: Claims): string {
+    checkOptions("a token", options, CLAIMS, warn);
     const { user, lifetimeMs = 3_600_000, issuedAtMs = Date.now(), extra = {} } = options;
     if (typeof user !== "string" || !user || user.includes("/") || Buffer.byteLength(user) > MAX_USER_BYTES)
       throw failure("BAD_ID", `a user id has 1 to ${MAX_USER_BYTES} bytes and no "/"`);
@@ -66,7 +84,7 @@ export class Signer {
     if (reserved) throw failure("MALFORMED", `the claim \`${reserved}\` cannot be an extra claim`);
     const signed = `${encode(this.#header)}.${encode({ ...extra, ...claims })}`;
     const hash = this.#header.alg === "EdDSA" ? null : "sha256";
-    const signature = sign(hash, Buffer.from(signed), { key: this.#key, dsaEncoding: "ieee-p1363" });
+    const signature = sign(hash, Buffer.from(signed), { key: this.#key as KeyObject, dsaEncoding: "ieee-p1363" });
     return `${signed}.${signature.toString("base64url")}`;
   }
 }

@@ -10,18 +10,11 @@ import {
   SubscribeResponseSchema,
 } from "../gen/stentor/v1/api_pb.js";
 import { CursorSchema } from "../gen/stentor/v1/client_pb.js";
-import { CallError, disconnected } from "./errors.js";
-import { type Caller, decode, Failures, pause, within } from "./retry.js";
+import { CallError } from "./errors.js";
+import { checkFields, checkOptions } from "./options.js";
+import type { Caller, Failures } from "./retry.js";
+import { follow, SUBSCRIBE_OPTIONS, type SubscribeOptions } from "./stream.js";
 
-export interface SubscribeOptions {
-  /** Ends the iteration. */
-  signal?: AbortSignal;
-  /** Hears of each error from which the subscription recovers. */
-  onError?(error: CallError): void;
-}
-
-/** The gateway sends a keep-alive after 20 s. */
-const SILENCE_MS = 45_000;
 /** The most cursors of a request, and the most of refused conversations among them. */
 const [MAX_CURSORS, MAX_REFUSED] = [10_000, 1_000];
 
@@ -36,6 +29,8 @@ export class Subscription implements AsyncIterable<SubscribeResponse> {
     request: MessageInitShape<typeof SubscribeRequestSchema>,
     private readonly options: SubscribeOptions,
   ) {
+    checkOptions("subscribe", options, SUBSCRIBE_OPTIONS, caller.onUnknown);
+    checkFields(SubscribeRequestSchema, request, caller.onUnknown);
     this.#request = { ...checked(SubscribeRequestSchema, request), keepAlive: true };
     this.#cursors = new Map(this.#request.cursors.map(({ conversation, seq }) => [conversation, seq]));
   }
@@ -45,51 +40,17 @@ export class Subscription implements AsyncIterable<SubscribeResponse> {
     return [...this.#cursors].map(([conversation, seq]) => ({ conversation, seq }));
   }
 
-  async *[Symbol.asyncIterator](): AsyncGenerator<SubscribeResponse> {
-    const { signal, onError } = this.options;
-    const { transport, timeoutMs } = this.caller;
-    let failures = new Failures(this.caller);
-    while (!signal?.aborted) {
-      const gateway = transport.current;
-      try {
-        const token = await within(failures.token(), timeoutMs, signal);
-        const cursors = this.cursors.map((cursor) => create(CursorSchema, cursor));
-        const request = toBinary(SubscribeRequestSchema, { ...this.#request, cursors });
-        const method = Messages.method.subscribe;
-        for await (const bytes of transport.stream({
-          gateway,
-          method,
-          token,
-          request,
-          timeoutMs: SILENCE_MS,
-          signal,
-        })) {
-          failures.allowRenewal();
-          if (bytes.length === 0) continue;
-          const response = decode(SubscribeResponseSchema, bytes);
-          if (response.refusal?.retryable) throw new CallError(response.refusal);
-          if (response.upToDate || response.events.length > 0) failures = new Failures(this.caller);
-          if (!this.#advance(response)) continue;
-          yield response;
-          if (signal?.aborted) return;
-        }
-        throw disconnected("the gateway has ended the stream", false);
-      } catch (error) {
-        if (signal?.aborted) return;
-        if (!(error instanceof CallError)) throw error;
-        error.maybeDone = false;
-        // A stream that waits for its only shard sends nothing, not even keep-alives.
-        if (error.reason === "UNAVAILABLE") failures.allowRenewal();
-        const pauseMs = failures.add(error, gateway);
-        if (pauseMs === undefined) throw error;
-        onError?.(error);
-        await pause(pauseMs, signal);
-      }
-    }
+  [Symbol.asyncIterator](): AsyncGenerator<SubscribeResponse> {
+    const request = () => ({ ...this.#request, cursors: this.cursors.map((cursor) => create(CursorSchema, cursor)) });
+    return follow(this.caller, Messages.method.subscribe, { request, advance: this.#advance.bind(this) }, this.options);
   }
 
-  /** Returns false for a refusal that the caller has had. */
-  #advance({ conversation, events, afterSeq, upToDate, refusal }: SubscribeResponse): boolean {
+  /** Returns false for a keep-alive, and for a refusal that the caller has had. */
+  #advance(response: SubscribeResponse, failures: Failures): boolean {
+    const { conversation, events, afterSeq, upToDate, refusal } = response;
+    if (!conversation && toBinary(SubscribeResponseSchema, response).length === 0) return false;
+    if (refusal?.retryable) throw new CallError(refusal);
+    if (upToDate || events.length > 0) failures.reset();
     // All conversations have cursors now. One that is joined during an outage must not start at its head.
     if (upToDate) this.#request.fromHead = false;
     const last = events.at(-1);

@@ -4,6 +4,7 @@ import { createHmac, timingSafeEqual } from "node:crypto";
 import { fromJson, type JsonObject } from "@bufbuild/protobuf";
 import { describe, failure } from "../error.js";
 import { type FeedEntry, FeedEntrySchema } from "../gen/stentor/v1/api_pb.js";
+import { checkOptions, warn } from "./options.js";
 
 export interface WebhookEvent {
   /** Equal in every attempt: drop repeats by it. */
@@ -26,7 +27,9 @@ export class WebhookVerifier {
   readonly #toleranceMs: number;
 
   /** During a rotation, pass the old and the new secret. `toleranceMs` limits a request's age; by default 5 minutes. */
-  constructor(secrets: string | string[], { toleranceMs = 300_000 } = {}) {
+  constructor(secrets: string | string[], options: { toleranceMs?: number } = {}) {
+    checkOptions("a verifier", options, { toleranceMs: true }, warn);
+    const { toleranceMs = 300_000 } = options;
     this.#keys = [secrets].flat().map(keyOf);
     if (this.#keys.length === 0) throw failure("MALFORMED", "a verifier needs a secret");
     this.#toleranceMs = toleranceMs;
@@ -34,7 +37,7 @@ export class WebhookVerifier {
 
   /** `body` must be exactly what has arrived. Throws `BAD_SIGNATURE`, `BAD_TIMESTAMP` or `MALFORMED`. */
   verify(body: Uint8Array | string, headers: WebhookHeaders, nowMs: number = Date.now()): WebhookEvent {
-    if (typeof body !== "string" && !(body instanceof Uint8Array))
+    if (typeof body !== "string" && !ArrayBuffer.isView(body))
       throw failure("MALFORMED", "the body must be the request's raw bytes, not parsed JSON");
     const [id, timestamp] = [header(headers, "webhook-id"), header(headers, "webhook-timestamp")];
     const given = header(headers, "webhook-signature")
