@@ -1,8 +1,8 @@
 // The SDK as gateways serve it: /stentor.js, and modules that add to it and import their shared code from it.
 
 import { readFileSync } from "node:fs";
-import { clearField, fromBinary, toBinary } from "@bufbuild/protobuf";
-import { base64Decode, base64Encode } from "@bufbuild/protobuf/wire";
+import { clearField, type DescMessage, fromBinary, toBinary } from "@bufbuild/protobuf";
+import { BinaryReader, base64Decode, base64Encode, WireType } from "@bufbuild/protobuf/wire";
 import {
   type DescriptorProto,
   FieldDescriptorProto_Label,
@@ -74,24 +74,67 @@ const ownCopies: Plugin = {
   },
 };
 
-/** The same descriptor without the label `optional`, which is the default. */
-function withoutLabels(encoded: string): string {
+/** The same descriptor without what the runtime does not read: the default label, synthetic oneofs and reserved fields. */
+function compacted(encoded: string): Uint8Array {
   const file = fromBinary(FileDescriptorProtoSchema, base64Decode(encoded));
-  for (const field of file.messageType.flatMap((message) => message.field))
-    if (field.label === FieldDescriptorProto_Label.OPTIONAL) clearField(field, FieldDescriptorProtoSchema.field.label);
-  return base64Encode(toBinary(FileDescriptorProtoSchema, file));
+  const { label, oneofIndex } = FieldDescriptorProtoSchema.field;
+  for (const message of file.messageType) {
+    // Synthetic oneofs come last.
+    message.oneofDecl.length -= message.field.filter((field) => field.proto3Optional).length;
+    Object.assign(message, { reservedRange: [], reservedName: [] });
+    for (const field of message.field) {
+      if (field.label === FieldDescriptorProto_Label.OPTIONAL) clearField(field, label);
+      if (field.proto3Optional) clearField(field, oneofIndex);
+    }
+  }
+  return toBinary(FileDescriptorProtoSchema, file);
 }
 
-/** Base64 hides repeated names from gzip, so the bundle has the descriptors' bytes and encodes them when it loads. */
+/** The bytes of a message as text, in which each length-delimited value stands between two brackets instead of after its length. */
+function bracketed(schema: DescMessage, bytes: Uint8Array): string {
+  const reader = new BinaryReader(bytes);
+  const since = (start: number): string => Buffer.from(bytes.subarray(start, reader.pos)).toString("latin1");
+  let text = "";
+  for (let start = 0; start < bytes.length; start = reader.pos) {
+    const [number, type] = reader.tag();
+    if (type !== WireType.LengthDelimited) {
+      reader.skip(type);
+      text += since(start);
+      continue;
+    }
+    const [tag, value] = [since(start), reader.bytes()];
+    const inner = schema.fields.find((field) => field.number === number)?.message;
+    text += `${tag}\u0100${inner ? bracketed(inner, value) : Buffer.from(value).toString("latin1")}\u0101`;
+  }
+  return text;
+}
+
+/** The reverse of `bracketed`, as base64. It becomes part of the bundle. */
+const UNBRACKET = `export function unbracket(text) {
+  const open = [""];
+  for (const part of text.split(/([\u0100\u0101])/)) {
+    if (part === "\u0100") open.push("");
+    else if (part !== "\u0101") open[open.length - 1] += part;
+    else {
+      let value = open.pop(), length = value.length, prefix = "";
+      for (; length > 127; length >>= 7) prefix += String.fromCharCode(length & 127 | 128);
+      open[open.length - 1] += prefix + String.fromCharCode(length) + value;
+    }
+  }
+  return btoa(open[0]);
+}`;
+
+/** Base64 hides repeated names from gzip, and lengths do not compress. So the bundle encodes its descriptors when it loads. */
 const rawDescriptors: Plugin = {
   name: "raw-descriptors",
-  transform: (code, id) =>
-    id.includes("_pb.ts")
-      ? code.replace(
-          /(?<=fileDesc\()"([^"]+)"/,
-          (_, encoded) => `btoa(${JSON.stringify(atob(withoutLabels(encoded)))})`,
-        )
-      : undefined,
+  resolveId: (source) => (source === "\0unbracket" ? source : undefined),
+  load: (id) => (id === "\0unbracket" ? UNBRACKET : undefined),
+  transform(code, id) {
+    if (!id.includes("_pb.ts")) return undefined;
+    const raw = (_: string, encoded: string): string =>
+      `/*@__PURE__*/ unbracket(${JSON.stringify(bracketed(FileDescriptorProtoSchema, compacted(encoded)))})`;
+    return `import { unbracket } from "\0unbracket";${code.replace(/(?<=fileDesc\()"([^"]+)"/, raw)}`;
+  },
 };
 
 /** Fields of descriptor.proto that only compilers and other languages read. */
@@ -128,6 +171,16 @@ const trimBootstrap: Plugin = {
         (key === "label" && value === FieldDescriptorProto_Label.OPTIONAL);
       return JSON.stringify(file, (key, value) => (isUnused(key, value) ? undefined : value));
     });
+  },
+};
+
+/** The SDK needs BigInt anyway, and none of its descriptors has a default value of bytes. */
+const trimRuntime: Plugin = {
+  name: "trim-runtime",
+  transform(code, id) {
+    if (id.endsWith("/esm/proto-int64.js")) return code.replace(/const ok = [^;]+;\s+if \(ok\)/, "if (true)");
+    if (id.endsWith("/esm/wire/text-format.js")) return code.replace("= unescapeBytesDefaultValue(value)", "= false");
+    return undefined;
   },
 };
 
@@ -205,7 +258,7 @@ const entry = {
 };
 
 export default defineConfig({
-  plugins: [beside, ownCopies, trimApi, trimBootstrap, rawDescriptors, importBase, importStores],
+  plugins: [beside, ownCopies, trimApi, trimBootstrap, trimRuntime, rawDescriptors, importBase, importStores],
   build: {
     outDir: PAGES,
     emptyOutDir: false,

@@ -1,7 +1,12 @@
 // Live rooms in the chat: watching, commenting and moderating without joining.
 
+import { readFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { join } from "node:path";
 import { expect, type Page } from "@playwright/test";
 import { ConversationKind, LiveRoom, text } from "../../clients/web/src/node.js";
+import { ROOT } from "./support/docs.js";
+import { listen } from "./support/loopback.js";
 import { expectAccessible } from "./support/pages.js";
 import { test } from "./support/users.js";
 
@@ -39,6 +44,40 @@ test("a viewer comments and applauds without joining, and a moderator removes an
   await liv.getByRole("button", { name: "Ban", exact: true }).click();
   await expect(vic.getByRole("alert")).toContainText(/banned/i);
   await expect(comments(vic)).toHaveCount(0);
+});
+
+test("the example page shows a live room to a viewer and to a participant", async ({
+  cluster,
+  connect,
+  newBrowser,
+}) => {
+  const [html = "", script = ""] = ["index.html", "room.js"].map((name) =>
+    readFileSync(join(ROOT, "examples/live-room", name), "utf8"),
+  );
+  expect((html + script).split("\n").length).toBeLessThan(150);
+  const server = createServer(({ url }, response) => {
+    const [type, content] = url === "/room.js" ? ["text/javascript", script] : ["text/html", html];
+    response.setHeader("content-type", type).end(content);
+  });
+  const [port, owner, conversation] = [await listen(server.unref()), await connect("eve"), "stage"];
+  const permissions = { public: true, live: true };
+  await owner.create({ conversation, kind: ConversationKind.CHANNEL, details: { title: "Stage" }, permissions });
+  const { seq } = await owner.send(conversation, "welcome");
+  const open = async (user: string): Promise<Page> => {
+    const page = await (await newBrowser()).newPage();
+    await page.goto(`http://localhost:${port}/#url=${cluster.url()}&token=${await cluster.token(user)}&room=stage`);
+    await expect(page.getByRole("listitem")).toHaveText(["eve welcome"]);
+    return page;
+  };
+  const [viewer, host] = [await open("vera"), await open("eve")];
+  await expect(viewer.getByRole("heading")).toHaveText("Stage");
+  await expect(viewer.getByText(/^[23] watching$/)).toBeVisible();
+  await comment(viewer, "<b>hi</b>");
+  await owner.delete({ conversation, seq });
+  for (const page of [viewer, host]) await expect(page.getByRole("listitem")).toHaveText(["vera <b>hi</b>"]);
+  await viewer.getByRole("button", { name: "👏 0" }).click();
+  await expect(host.getByRole("button", { name: "👏 1" })).toBeVisible();
+  server.close();
 });
 
 test("a room that is closed and opened in quick turns stays live", async ({ connect }) => {

@@ -58,8 +58,10 @@ async function expectRunsInNode(cluster: Cluster, project: string, name: string)
 
 test("the repository's root describes the same package as clients/web", () => {
   const [root, own] = [manifest("."), manifest("clients/web")];
-  for (const key of ["name", "version", "license", "engines", "dependencies"]) expect(root[key], key).toEqual(own[key]);
-  expect(JSON.stringify(root.exports).replaceAll("./clients/web/", "./")).toBe(JSON.stringify(own.exports));
+  for (const key of ["name", "version", "license", "engines", "dependencies", "peerDependencies"])
+    expect(root[key], key).toEqual(own[key]);
+  for (const key of ["exports", "react-native"])
+    expect(JSON.stringify(root[key]).replaceAll("./clients/web/", "./"), key).toBe(JSON.stringify(own[key]));
 });
 
 test("the SDK installs from a git URL, with its types", { tag: "@soak" }, async ({ cluster }) => {

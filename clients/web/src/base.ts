@@ -32,6 +32,7 @@ export * from "./gen/stentor/v1/client_pb.js";
 export * from "./gen/stentor/v1/event_pb.js";
 export type { Transport } from "./link/link.js";
 export { type ClientOptions, type EncryptionOptions, type Identity, identityOf, type Status } from "./options.js";
+export { type Change, changeOf } from "./outbox/changes.js";
 export { relate } from "./relations.js";
 export { inThread, isThreadOnly } from "./threads.js";
 export { Timeline, type TimelineOptions } from "./timeline.js";

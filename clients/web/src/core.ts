@@ -9,7 +9,7 @@ import type { Command, Notice, Port, Start, Wishes } from "./device/messages.js"
 import { empty, IndexedDbStore, MemoryStore } from "./device/store.js";
 import { hasTabs, Tabs } from "./device/tabs.js";
 import { Emitter } from "./emitter.js";
-import { describe, refusal, StentorError } from "./error.js";
+import { describe, failure, refusal, StentorError } from "./error.js";
 import {
   ApplaudSchema,
   CursorSchema,
@@ -32,6 +32,7 @@ import {
   tokenOf,
   urlsOf,
 } from "./options.js";
+import type { Upload } from "./outbox/uploads.js";
 import { invoke } from "./rpc.js";
 import type { SendAnswer, Watched } from "./session/types.js";
 import type { Told } from "./told.js";
@@ -39,6 +40,8 @@ import { firstSeq, isMessage } from "./wire/record.js";
 
 const MAX_PENDING = 10_000;
 const TOKEN_AGAIN_MS = 3_000;
+/** Begins the id of a queued upload in `files` of a pending send. */
+export const QUEUED_FILE = "queued/";
 
 /** A text, or the fields of a `Send` that an application sets. */
 export type Message =
@@ -70,7 +73,13 @@ export class Core extends Emitter<Told> {
   /** By ticket. Only this client's own have `settle`. With `isUnstored`, it does not count as pending yet. */
   readonly #sends = new Map<
     string,
-    { send: Send; postedMs?: number; isUnstored?: boolean; settle?: (answer: Sent | StentorError) => void }
+    {
+      send: Send;
+      uploads?: Map<string, Upload>;
+      postedMs?: number;
+      isUnstored?: boolean;
+      settle?: (answer: Sent | StentorError) => void;
+    }
   >();
   /** The last seq that was told, by conversation. */
   readonly #told = new Map<string, bigint>();
@@ -126,9 +135,15 @@ export class Core extends Emitter<Told> {
     return [...this.#sends.values()].flatMap(({ send, isUnstored }) => (isUnstored ? [] : send));
   }
 
-  /** Sends a message exactly once and in order, whenever there is a connection: also after the page was closed and opened again. */
-  async send(conversation: string, message: Message): Promise<Sent> {
+  /**
+   * Sends a message exactly once and in order, whenever there is a connection: also after the page was closed and opened again.
+   * `attachments` are uploaded first, and need the option `outbox`.
+   */
+  async send(conversation: string, message: Message, attachments: Upload[] = []): Promise<Sent> {
     this.#throwIfClosed();
+    if (attachments.length) this.requireOutbox();
+    if (!attachments.every((upload) => upload.content instanceof Blob))
+      throw failure("MALFORMED", "the `content` of an attachment must be a Blob");
     if (this.#sends.size >= MAX_PENDING) {
       throw new StentorError(refusal("TOO_MANY_OPEN_SENDS", `${MAX_PENDING} sends wait already`, true));
     }
@@ -136,13 +151,26 @@ export class Core extends Emitter<Told> {
     const send = checked(SendSchema, { ...(typeof message === "string" ? { text: message } : message), conversation });
     send.clientId ||= ticket;
     send.sentAtMs ||= BigInt(Date.now());
+    const uploads = new Map(attachments.map((upload) => [QUEUED_FILE + randomId(), upload]));
+    send.files.push(...uploads.keys());
     const answer = await new Promise<Sent | StentorError>((settle) => {
-      this.#sends.set(ticket, { send, settle, isUnstored: !!this.options.offline });
+      this.#sends.set(ticket, { send, uploads, settle, isUnstored: !!this.options.offline });
       this.#postSend(ticket);
       this.emit("pending");
     });
     if (answer instanceof StentorError) throw answer;
     return answer;
+  }
+
+  /** Ends a pending send with `CANCELLED`, unless it is in flight. Also removes the stored attachments of a refused one. */
+  cancelSend(send: Send): void {
+    const command: Command = { type: "cancelSend", send };
+    if (!this.#post(command)) this.#early?.push(command);
+  }
+
+  /** Throws unless the client has the option `outbox`. */
+  requireOutbox(): void {
+    if (!this.options.outbox) throw failure("MALFORMED", "this needs the option `outbox`");
   }
 
   /** Streams a conversation from behind a seq, from its head, or from this device's stored cursor. */
@@ -199,6 +227,11 @@ export class Core extends Emitter<Told> {
   /** Whether a person looks at the application. A page tells that by itself. */
   setForeground(foreground: boolean): void {
     this.#wish({ foreground });
+  }
+
+  /** While all clients of the device are paused, it has no connection. Sends and calls wait as they do offline. */
+  setPaused(paused: boolean): void {
+    this.#wish({ paused });
   }
 
   /** Connects now instead of after the backoff, or checks the connection that there is. */
@@ -265,10 +298,12 @@ export class Core extends Emitter<Told> {
     }
     if (this.#closed) return;
     const name = `stentor/${Object.values(this.#identity).map(encodeURIComponent).join("/")}`;
-    const store = this.options.store ?? ("indexedDB" in globalThis ? new IndexedDbStore(name) : new MemoryStore());
+    const given = this.options.store ?? ("indexedDB" in globalThis ? new IndexedDbStore(name) : new MemoryStore());
+    const store = typeof given === "function" ? given(name) : given;
     const identity = this.#identity;
     const options = boundTo(identity, this.options);
-    const start = (tell: (notice: Notice) => void): Port => new Device({ options, identity, name }, store, tell);
+    const start = (tell: (notice: Notice) => void): Port =>
+      new Device({ client: this, options, identity, name }, store, tell);
     this.#erase = async () => {
       await empty(store);
       for (const layer of layersOf(options)) await (await layer).erase(name, options);
@@ -292,7 +327,8 @@ export class Core extends Emitter<Told> {
     const entry = this.#sends.get(ticket);
     if (!entry || this.#holdsSends) return;
     const ageMs = entry.postedMs && Math.max(Date.now() - entry.postedMs, 0);
-    if (this.#post({ type: "send", ticket, send: entry.send, ageMs })) entry.postedMs ??= Date.now();
+    if (this.#post({ type: "send", ticket, send: entry.send, uploads: entry.uploads, ageMs }))
+      entry.postedMs ??= Date.now();
   }
 
   #attached(): void {
@@ -346,6 +382,8 @@ export class Core extends Emitter<Told> {
     events: ({ conversation, events }) => this.#events(conversation, events),
     skipped: ({ conversation, head }) => this.#skipped(conversation, head),
     viewed: ({ conversation, events, skippedTo }) => this.emit("viewed", conversation, events, skippedTo),
+    renewed: () => this.emit("renewed"),
+    uploading: ({ file, bytes, total }) => this.emit("uploading", file, bytes, total),
     viewers: ({ viewers }) => this.emit("viewers", viewers),
     subscribed: ({ client = this.#id, conversation }) => {
       if (client !== this.#id) return;

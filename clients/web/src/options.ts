@@ -1,20 +1,20 @@
 // How a client is set up, and what it tells of its connection.
 
-import { base64Decode } from "@bufbuild/protobuf/wire";
 import type { LayerModule } from "./device/layer.js";
 import type { Store } from "./device/store.js";
 import type { RowStore } from "./encryption/rows.js";
 import { failure } from "./error.js";
 import type { Http } from "./files/http.js";
 import type { EncryptionMode, Refusal } from "./gen/stentor/v1/event_pb.js";
-import type { Opener, Transport } from "./link/link.js";
+import { isUrl, type Opener, type Transport } from "./link/link.js";
 import { webSockets } from "./link/websocket.js";
 import { openWebTransport } from "./link/webtransport.js";
+import { claimsOf } from "./token.js";
 
 export interface ClientOptions {
   /** A gateway or several, as `https://host:port`. The client learns the others from them. */
   url: string | string[];
-  /** The device's token, or a function that gives a fresh one before each connection. */
+  /** The device's token, or a function that gives a fresh one before each connection, and before the token expires. */
   token: string | (() => string | Promise<string>);
   /** Names the device for tokens that name none, such as those of an OpenID Connect provider. Keep it between visits. */
   device?: string;
@@ -24,18 +24,22 @@ export interface ClientOptions {
   deviceKind?: string;
   /** Streams only what `subscribe` names, instead of all conversations of the user. */
   onlySubscribed?: boolean;
+  /** At the start, conversations that the device has never streamed begin at their heads, and report `skipped`. */
+  skipHistory?: boolean;
   /** A stream that is more events behind goes on from its head, and tells `skipped`. Without it nothing is skipped. */
   maxBacklog?: number;
   /** False: the application calls `delivered` itself. Otherwise an event is delivered when its listeners have returned. */
   autoDelivered?: boolean;
   /** How long a call is tried; 30,000 ms. Sends are tried until they have an answer. */
   timeoutMs?: number;
-  /** Keeps cursors and unanswered sends. Without it: IndexedDB, or memory where there is none. */
-  store?: Store;
+  /** Keeps cursors and unanswered sends. Without it: IndexedDB, or memory where there is none. A function gets the device's name. */
+  store?: Store | ((name: string) => Store);
   /** Takes part in end-to-end encrypted conversations. The code for that loads on demand. */
   encryption?: boolean | EncryptionOptions;
   /** Keeps inbox, history and profiles on the device, and answers from them without a connection: `offline()`. */
   offline?: LayerModule;
+  /** Queues edits, deletions, reactions and uploads in order with sends: `outbox()`. */
+  outbox?: LayerModule;
   /** Lets the client start before `token`, a function, has returned one. It is `identityOf` an earlier token of this device. */
   identity?: Identity;
   /** Makes the WebSockets, where the global class does not do. */
@@ -83,13 +87,9 @@ export type Status =
 
 /** Whom a token names, with `device` if it names none. Without an `app` claim, its issuer stands for the app. Unverified. */
 export function identityOf(token: string, device?: string): Identity {
-  try {
-    const { app, iss, sub, dev } = JSON.parse(new TextDecoder().decode(base64Decode(token.split(".")[1] ?? "")));
-    const identity = { app: app ?? iss, user: Number.isInteger(sub) ? String(sub) : sub, device: dev ?? device };
-    if (Object.values(identity).every((claim) => claim && typeof claim === "string")) return identity;
-  } catch {
-    // Refused below.
-  }
+  const { app, iss, sub, dev } = claimsOf(token);
+  const identity = { app: app ?? iss, user: Number.isInteger(sub) ? String(sub) : sub, device: dev ?? device };
+  if (Object.values(identity).every((claim) => claim && typeof claim === "string")) return identity as Identity;
   throw failure("UNAUTHENTICATED", "the token is no JWT with `app` or `iss`, `sub`, and `dev` or the option `device`");
 }
 
@@ -131,13 +131,18 @@ export function boundTo(identity: Identity, options: ClientOptions): ClientOptio
 export function urlsOf({ url }: ClientOptions): string[] {
   const urls = [url].flat().map((given) => {
     const whole = /^\w+:\/\//.test(given) ? given.replace(/^ws/, "http") : `https://${given}`;
-    if (!given || !/^https?:/.test(whole) || !URL.canParse(whole))
+    if (!given || !/^https?:/.test(whole) || !isUrl(whole))
       throw failure("MALFORMED", `${given} is no URL of a gateway`);
     const { origin, pathname } = new URL(whole);
     return origin + pathname.replace(/\/$/, "");
   });
   if (!urls.length) throw failure("MALFORMED", "no gateway is named");
   return urls;
+}
+
+/** The option `maxBacklog` for the protocol. Undefined if it sets no limit that a backlog could reach. */
+export function backlogOf({ maxBacklog = Infinity }: ClientOptions): bigint | undefined {
+  return maxBacklog >= 0 && maxBacklog < 2 ** 53 ? BigInt(Math.floor(maxBacklog)) : undefined;
 }
 
 export function openersOf({ transport, webSocket }: ClientOptions): Partial<Record<Transport, Opener>> {

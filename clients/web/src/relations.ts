@@ -3,9 +3,14 @@
 import { create } from "@bufbuild/protobuf";
 import { type Erasure, type Event, HiddenReason, ReactionSchema, Relation } from "./gen/stentor/v1/event_pb.js";
 
+/** Whether it is a range that has no line: of events that are withheld from the reader, or that a folded page has left out. */
+export function isFolded(event: Event): boolean {
+  return event.hidden?.reason === HiddenReason.NOT_FOR_YOU;
+}
+
 /** Whether the event only changes an earlier one or is withheld from the reader, and so has no line of its own. */
 export function isChange(event: Event): boolean {
-  if (event.hidden?.reason === HiddenReason.NOT_FOR_YOU) return true;
+  if (isFolded(event)) return true;
   // Only a reset of the group has content.
   if (event.relation === Relation.COMMIT) return !event.content.case;
   return event.aboutSeq > 0n && event.relation !== Relation.REPLY;

@@ -6,11 +6,12 @@ import type { Client } from "./client.js";
 import { text } from "./content.js";
 import { Emitter } from "./emitter.js";
 import { type HistoryResponse, HistoryResponseSchema } from "./gen/stentor/v1/client_pb.js";
-import { type Event, EventSchema, Relation } from "./gen/stentor/v1/event_pb.js";
+import { type Event, EventKind, EventSchema, HiddenReason, Relation } from "./gen/stentor/v1/event_pb.js";
 import { Draws } from "./session/backoff.js";
 import { isThreadOnly } from "./threads.js";
 import { Timeline, type TimelineOptions } from "./timeline.js";
 import type { Told } from "./told.js";
+import { isMessage } from "./wire/record.js";
 
 const { UNSPECIFIED, REPLY, EDIT, REACTION_ADDED, PINNED, UNPINNED, VOTED } = Relation;
 const RELATIONS = [UNSPECIFIED, UNSPECIFIED, REPLY, REPLY, EDIT, REACTION_ADDED, PINNED, UNPINNED, VOTED];
@@ -21,13 +22,18 @@ class Conversation extends Emitter<Told> {
   identity = { app: "a", user: "ann", device: "d" };
   log: Event[] = [create(EventSchema, { seq: 1n })];
   streamed = 0;
+  /** Otherwise it ignores `folded`, as an older server and the offline cache do. */
+  folds = false;
   answers: ((fails: boolean) => void)[] = [];
 
   grow(draws: Draws): void {
     const [seq, relation] = [BigInt(this.log.length + 1), RELATIONS[draws.below(RELATIONS.length)]];
     const about = (draws.below(3) && this.log.filter(hasLine).at(-1 - draws.below(9))?.seq) || 1n;
     const content = { case: "text", value: `said in ${seq}` } as const;
-    this.log.push(create(EventSchema, { seq, relation, aboutSeq: relation ? about : 0n, content, reaction: "+" }));
+    const kind = relation === REPLY || (!relation && draws.below(4)) ? EventKind.MESSAGE : EventKind.UNSPECIFIED;
+    this.log.push(
+      create(EventSchema, { seq, kind, relation, aboutSeq: relation ? about : 0n, content, reaction: "+" }),
+    );
   }
 
   stream(): void {
@@ -71,10 +77,21 @@ class Conversation extends Emitter<Told> {
     return this.log.filter((event) => !thread || (event.relation === REPLY && event.aboutSeq === thread));
   }
 
-  history({ afterSeq, beforeSeq, limit = 0, thread }: Parameters<Client["history"]>[0]): Promise<HistoryResponse> {
+  history(request: Parameters<Client["history"]>[0]): Promise<HistoryResponse> {
+    const { afterSeq, beforeSeq, limit = 0, thread, messagesOnly } = request;
     const all = this.of(thread).filter(({ seq }) => seq > (afterSeq ?? 0n) && seq < (beforeSeq ?? Infinity));
-    const events = (afterSeq === undefined ? all.slice(-limit) : all.slice(0, limit)).map((event) => this.whole(event));
-    const page = create(HistoryResponseSchema, { events, head: BigInt(this.log.length), more: all.length > limit });
+    const folds = this.folds && request.folded;
+    // A filter reads only so far, so that its page can be empty.
+    const count = folds || messagesOnly ? 2 * limit : limit;
+    const read = afterSeq === undefined ? all.slice(-count) : all.slice(0, count);
+    const folded = ({ seq }: Event): Event =>
+      create(EventSchema, { seq, hidden: { from: seq, to: seq, reason: HiddenReason.NOT_FOR_YOU } });
+    const events = read
+      .filter((event) => !messagesOnly || isMessage(event))
+      .map((event) => (folds && !hasLine(event) ? folded(event) : this.whole(event)));
+    const more = all.length > count;
+    const next = afterSeq === undefined ? { olderSeq: read[0]?.seq } : { newerSeq: read.at(-1)?.seq };
+    const page = create(HistoryResponseSchema, { events, head: BigInt(this.log.length), more, ...(more && next) });
     return new Promise((resolve, reject) =>
       this.answers.push((fails) => (fails ? reject(new Error("lost")) : resolve(page))),
     );
@@ -108,12 +125,13 @@ function act(conversation: Conversation, timeline: Timeline, draws: Draws): unkn
 /** Most events, in long runs. */
 const inRuns = ({ seq }: Event): boolean => seq % 40n > 8n;
 
-test.for<TimelineOptions>([{}, { thread: 1n }, { hides: inRuns }])(
+test.for<TimelineOptions>([{}, { thread: 1n }, { hides: inRuns }, { messagesOnly: true }])(
   "the window is a stretch of what history has (%o)",
-  async ({ thread, hides }) => {
-    for (let seed = 0n; seed < 300n; seed++) {
+  async ({ thread, hides, messagesOnly }) => {
+    for (let seed = 0n; seed < 200n; seed++) {
       const [conversation, draws] = [new Conversation(), new Draws(seed)];
-      const timeline = new Timeline(conversation, "c", { thread, hides, pageSize: 3, maxEvents: 6 });
+      conversation.folds = seed % 2n === 0n;
+      const timeline = new Timeline(conversation, "c", { thread, hides, messagesOnly, pageSize: 3, maxEvents: 6 });
       for (let steps = draws.below(400); steps > 0; steps--) {
         act(conversation, timeline, draws);
         await turn();
@@ -124,7 +142,7 @@ test.for<TimelineOptions>([{}, { thread: 1n }, { hides: inRuns }])(
       const [all, shown] = [
         conversation
           .of(thread)
-          .filter((event) => hasLine(event) && !hides?.(event))
+          .filter((event) => (messagesOnly ? isMessage(event) : hasLine(event)) && !hides?.(event))
           .map((event) => line(conversation.whole(event))),
         timeline.events.map(line),
       ];
@@ -137,6 +155,17 @@ test.for<TimelineOptions>([{}, { thread: 1n }, { hides: inRuns }])(
     }
   },
 );
+
+test.for([false, true])("messages are found behind 40 edits and 40 other events (folded: %s)", async (folds) => {
+  const conversation = Object.assign(new Conversation(), { folds });
+  for (let seq = 2n; seq <= 84n; seq++) {
+    const fields = seq <= 4n ? { kind: EventKind.MESSAGE } : seq % 2n ? { relation: EDIT, aboutSeq: 4n } : {};
+    conversation.log.push(create(EventSchema, { seq, ...fields }));
+  }
+  const timeline = new Timeline(conversation, "c");
+  await conversation.settle();
+  expect(timeline.events.filter(isMessage).map(({ seq }) => seq)).toEqual([2n, 3n, 4n]);
+});
 
 test("a jump that has failed is not made later by itself", async () => {
   const [conversation, draws] = [new Conversation(), new Draws(1n)];

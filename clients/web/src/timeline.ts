@@ -5,7 +5,7 @@ import { create } from "@bufbuild/protobuf";
 import type { Client } from "./client.js";
 import { Emitter } from "./emitter.js";
 import type { StentorError } from "./error.js";
-import type { HistoryResponse } from "./gen/stentor/v1/client_pb.js";
+import type { HistoryRequest, HistoryResponse } from "./gen/stentor/v1/client_pb.js";
 import {
   type ConversationView,
   type Event,
@@ -15,18 +15,23 @@ import {
   Relation,
 } from "./gen/stentor/v1/event_pb.js";
 import { max } from "./numbers.js";
-import { isChange, relate, withoutContent } from "./relations.js";
-import { firstSeq } from "./wire/record.js";
+import { isChange, isFolded, relate, withoutContent } from "./relations.js";
+import { isThreadOnly } from "./threads.js";
+import { firstSeq, isMessage } from "./wire/record.js";
 
 export interface TimelineOptions {
   /** Only the replies to this event. */
   thread?: bigint;
-  /** Events in one load; 30. */
+  /** Messages in one load; 30. Other events with a line of their own, such as joins, come in addition. */
   pageSize?: number;
   /** Events in the window; 150. */
   maxEvents?: number;
   /** Leaves events out of the window, such as those of `isThreadOnly`. A load reads on past them. */
   hides?: (event: Event) => boolean;
+  /** Only messages and actions. The server leaves out the other events. */
+  messagesOnly?: boolean;
+  /** The server leaves out the replies of `isThreadOnly`. `hiddenReplies` then has those among the last 100 messages. */
+  withoutThreadReplies?: boolean;
   /** Others' votes, deleted replies and erasures do not make it count again: all viewers of a room would read at once. */
   isLiveRoom?: boolean;
 }
@@ -35,12 +40,19 @@ export interface TimelineOptions {
 const MAX_FOUND = 300;
 /** `hiddenReplies` has so many threads, and of each so many of the last replies and of earlier ones with entities. */
 const MAX_HIDDEN = { threads: 50, replies: 20 };
-/** One load reads at most so many pages past hidden events. Each has `growth` times the events of the one before. */
+/** With `withoutThreadReplies`, `hiddenReplies` is filled from so many of the last messages. */
+const RECENT_MESSAGES = 100;
+/** One load reads at most so many pages. After a page of mostly hidden events, the next has `growth` times its size. */
 const SCAN = { pages: 16, growth: 8, events: 4_096 };
 /** The longest delay that `setTimeout` takes. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
 
-type Bounds = { afterSeq?: bigint; beforeSeq?: bigint; limit?: number; thread?: bigint };
+type Bounds = Partial<
+  Pick<
+    HistoryRequest,
+    "afterSeq" | "beforeSeq" | "limit" | "thread" | "folded" | "messagesOnly" | "withoutThreadReplies"
+  >
+>;
 
 /** The offline cache lacks a page that the window can do without. `stale` follows with the next connection. */
 function ifNotStored(error: StentorError): undefined {
@@ -80,16 +92,16 @@ export class Timeline extends Emitter<{ change: [] }> {
   /** Fires when the next message vanishes. */
   #vanishTimer: ReturnType<typeof setTimeout> | undefined;
   readonly #stops: (() => void)[];
-  readonly #options: Required<Omit<TimelineOptions, "hides">> & TimelineOptions;
+  readonly #options: Required<Pick<TimelineOptions, "thread" | "pageSize" | "maxEvents">> & TimelineOptions;
 
   /** Loads the newest events. The client must follow the conversation, as it does unless `onlySubscribed` is set. */
   constructor(
     private readonly client: Pick<Client, "on" | "history" | "identity">,
     readonly conversation: string,
-    { thread = 0n, pageSize = 30, maxEvents = 150, hides, isLiveRoom = false }: TimelineOptions = {},
+    { thread = 0n, pageSize = 30, maxEvents = 150, ...others }: TimelineOptions = {},
   ) {
     super();
-    this.#options = { thread, pageSize, maxEvents, hides, isLiveRoom };
+    this.#options = { thread, pageSize, maxEvents, ...others };
     this.#stops = [
       client.on("event", (event, of) => of === conversation && this.#live(event)),
       client.on("viewed", (of, events, skippedTo) => of === conversation && this.#viewed(events, skippedTo)),
@@ -218,7 +230,7 @@ export class Timeline extends Emitter<{ change: [] }> {
     const kept = this.events.filter((event) => event.seq >= this.#firstSeq);
     const to = this.#firstSeq - 1n;
     const expired = create(EventSchema, { seq: to, hidden: { from: 1n, to, reason: HiddenReason.RETENTION } });
-    this.events = this.#options.thread ? kept : [expired, ...kept];
+    this.events = this.#options.thread || this.#options.messagesOnly ? kept : [expired, ...kept];
     [this.#from, this.hasOlder] = [1n, false];
   }
 
@@ -276,29 +288,50 @@ export class Timeline extends Emitter<{ change: [] }> {
     return page;
   }
 
-  readonly #isShown = (event: Event): boolean => !isChange(event) && !this.#options.hides?.(event);
+  readonly #isShown = (event: Event): boolean => {
+    const { hides, messagesOnly, withoutThreadReplies, thread } = this.#options;
+    const isFiltered = (messagesOnly && !isMessage(event)) || (withoutThreadReplies && !thread && isThreadOnly(event));
+    return !isChange(event) && !isFiltered && !hides?.(event);
+  };
 
-  /** As `#page`, but hidden events do not count for the limit. */
+  /** As `#page`, with the server's filters. An older server and the offline cache return more events than these leave. */
+  async #filteredPage(bounds: Bounds): Promise<HistoryResponse> {
+    const { thread, messagesOnly, withoutThreadReplies } = this.#options;
+    if (thread) return this.#page(bounds);
+    const page = await this.#page({ ...bounds, folded: !messagesOnly, messagesOnly, withoutThreadReplies });
+    if (!messagesOnly) return page;
+    // Such a page can be empty, so a range marks how far the server has read.
+    const isForward = bounds.afterSeq !== undefined;
+    const seq = isForward ? page.newerSeq || page.head : page.olderSeq || 1n;
+    const edge = create(EventSchema, { seq, hidden: { from: seq, to: seq, reason: HiddenReason.NOT_FOR_YOU } });
+    return { ...page, events: isForward ? [...page.events, edge] : [edge, ...page.events] };
+  }
+
+  /** Reads until it has about `limit` messages. Other shown events can fill the window, or half of it if the reader scrolls. */
   async #scan(bounds: Bounds): Promise<HistoryResponse> {
-    const first = await this.#page(bounds);
-    const { hides, pageSize } = this.#options;
-    if (!hides) return first;
+    const first = await this.#filteredPage(bounds);
+    const { pageSize, maxEvents } = this.#options;
     const [isForward, wanted] = [bounds.afterSeq !== undefined, bounds.limit ?? pageSize];
+    const capacity = Math.max(wanted, isForward || bounds.beforeSeq ? maxEvents / 2 : maxEvents);
     const events: Event[] = [];
-    let [page, limit, shown, more] = [first, wanted, 0, false];
+    let [page, limit, shown, messages, more] = [first, wanted, 0, 0, false];
     for (let pages = 1; ; pages++) {
       more = page.more;
-      for (const event of isForward ? page.events : page.events.toReversed()) {
-        more ||= shown === wanted;
-        if (shown === wanted) break;
+      for (const event of isForward ? page.events : [...page.events].reverse()) {
+        const isShown = this.#isShown(event);
+        if (isShown && (messages === wanted || shown >= capacity)) {
+          more = true;
+          break;
+        }
         events.push(event);
-        shown += Number(this.#isShown(event));
+        shown += Number(isShown);
+        messages += Number(isShown && isMessage(event));
       }
       const edge = events.at(-1);
-      if (!edge || !more || 2 * shown >= wanted || pages === SCAN.pages) break;
-      limit = Math.min(limit * SCAN.growth, SCAN.events);
+      if (!edge || !more || 2 * messages >= wanted || shown >= capacity || pages === SCAN.pages) break;
+      if (2 * shown < events.length) limit = Math.min(limit * SCAN.growth, SCAN.events);
       const next = isForward ? { afterSeq: edge.seq, limit } : { beforeSeq: firstSeq(edge), limit };
-      const further = await this.#page(next).catch(ifNotStored);
+      const further = await this.#filteredPage(next).catch(ifNotStored);
       if (!further) break;
       page = further;
     }
@@ -342,7 +375,15 @@ export class Timeline extends Emitter<{ change: [] }> {
     if (this.#seen < page.head) this.#found.clear();
     this.#seen = page.head;
     this.isLoaded = true;
+    if (this.#options.withoutThreadReplies && (this.#options.messagesOnly || page.events.some(isFolded)))
+      void this.#load("replies", () => this.#loadReplies(bounds.beforeSeq));
     this.#forgetJumps();
+  }
+
+  async #loadReplies(beforeSeq: bigint | undefined): Promise<void> {
+    // The window does not need them, so a failure is not reported.
+    const page = await this.#page({ beforeSeq, messagesOnly: true, limit: RECENT_MESSAGES }).catch(() => undefined);
+    this.#noteHidden(page?.events ?? []);
   }
 
   #beginWith({ events: [first], more }: HistoryResponse): void {

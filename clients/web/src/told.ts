@@ -50,6 +50,10 @@ export interface Told {
   read: [conversation: string, seq: bigint];
   /** The server has stored this read cursor, from any device of the user. It may be late or lost. */
   readStored: [conversation: string, seq: bigint];
+  /** The connection has got a fresh token. */
+  renewed: [];
+  /** The bytes that the server has of a queued upload. `file` is its id in `files` of the pending send. */
+  uploading: [file: string, bytes: number, total: number];
   /** `pending` has changed. */
   pending: [];
   /** A send of this device has its answer, also one of another tab or of an earlier visit. */

@@ -11,6 +11,7 @@ export {
   Payments,
   type TaskState,
 } from "../gen/stentor/v1/api_pb.js";
+export { type GrowingAnswer, GrowingAnswers } from "./answers.js";
 export * from "./buttons.js";
 export * from "./cards.js";
 export * from "./money.js";

@@ -1,5 +1,7 @@
 // Reads JSON that somebody else has written.
 
+import { isUrl } from "../link/link.js";
+
 /** The members of a JSON object; none for anything else. */
 export function members(json: string | Uint8Array | undefined): Record<string, unknown> {
   try {
@@ -15,5 +17,5 @@ export const listOf = (value: unknown): unknown[] => (Array.isArray(value) ? val
 
 /** Whether it is an absolute `http` or `https` address. */
 export function isWebAddress(address: unknown): address is string {
-  return typeof address === "string" && /^https?:\/\/[^\p{Cc} ]+$/iu.test(address) && URL.canParse(address);
+  return typeof address === "string" && /^https?:\/\/[^\p{Cc} ]+$/iu.test(address) && isUrl(address);
 }

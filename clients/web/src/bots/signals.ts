@@ -20,6 +20,13 @@ export interface StreamedText {
   text: string;
 }
 
+/** A part of `Bots/AppendText`. It replaces what follows `offset`, which counts bytes of UTF-8. */
+export interface TextPart {
+  stream: string;
+  offset: number;
+  text: string;
+}
+
 type Sent = Pick<Signal, "contentType" | "body">;
 
 export function answerOf({ contentType, body }: Sent): BotAnswer | undefined {
@@ -34,6 +41,12 @@ export function streamedOf({ contentType, body }: Sent): StreamedText | undefine
   if (contentType !== "application/vnd.stentor.stream+json") return undefined;
   const { stream, text } = members(body);
   return textOf(stream) ? { stream: textOf(stream), text: textOf(text) } : undefined;
+}
+
+export function partOf({ contentType, body }: Sent): TextPart | undefined {
+  if (contentType !== "text/vnd.stentor.part") return undefined;
+  const [, offset, stream, text = ""] = /^(\d{1,9}) ([^\n]+)\n([\s\S]*)$/.exec(new TextDecoder().decode(body)) ?? [];
+  return stream ? { stream, offset: Number(offset), text } : undefined;
 }
 
 /** The stream that a message ends. */

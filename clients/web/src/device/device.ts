@@ -5,7 +5,7 @@ import type { Send, UserPresence } from "../gen/stentor/v1/client_pb.js";
 import type { Refusal } from "../gen/stentor/v1/event_pb.js";
 import { Dialer } from "../link/dialer.js";
 import { randomId } from "../numbers.js";
-import { type ClientOptions, openersOf, type Status, urlsOf } from "../options.js";
+import { backlogOf, type ClientOptions, openersOf, type Status, urlsOf } from "../options.js";
 import { JUDGED_IF_ENCRYPTED } from "../session/outbox.js";
 import { Session } from "../session/session.js";
 import { Driver, now } from "./driver.js";
@@ -18,6 +18,11 @@ import type { Store } from "./store.js";
 const CREDIT_BYTES = 128 * 1024;
 export const CLOSED: Refusal = refusal("CLOSED", "the client is closed");
 export const SIGNED_OUT: Refusal = refusal("SIGNED_OUT", "the user has signed out");
+export const CANCELLED: Refusal = refusal("CANCELLED", "the send was cancelled");
+
+export function isSameSend(a: Send, b: Send): boolean {
+  return a.clientId === b.clientId && a.conversation === b.conversation;
+}
 
 interface Unsent {
   ticket: string;
@@ -52,7 +57,7 @@ export class Device implements Port {
   #status: Status = { state: "connecting" };
   readonly #options: ClientOptions;
   #isWelcomed = false;
-  #stored: Promise<void> | undefined;
+  #stored: Promise<unknown> | undefined;
 
   constructor(
     setup: Omit<LayerContext, keyof Pipe>,
@@ -67,12 +72,14 @@ export class Device implements Port {
       device: options.device,
       deviceKind: options.deviceKind,
       withReadPositions: true,
+      skipHistory: options.skipHistory,
+      maxBacklog: backlogOf(options),
     };
     this.#session = new Session({ ...config, onlyListed, withContacts: !onlyListed, creditBytes: CREDIT_BYTES, seed });
     this.#kept = new Kept(
       store,
       (error) => this.#fromBelow({ type: "error", refusal: refusal("STORAGE", describe(error)) }),
-      !!options.offline,
+      this.#isDurable,
     );
     this.#driver = new Driver(this.#session, new Dialer(urlsOf(options), openersOf(options), this.#kept), options, {
       output: (output) => this.#fromBelow(output),
@@ -102,6 +109,10 @@ export class Device implements Port {
     this.#early = undefined;
     for (const command of early) this.post(command);
     this.#driver.wake();
+  }
+
+  get #isDurable(): boolean {
+    return !!(this.#options.offline || this.#options.outbox);
   }
 
   post(command: Command): void {
@@ -156,7 +167,10 @@ export class Device implements Port {
         this.#wish(command.client, command.wishes);
         break;
       case "send":
-        this.#queue(command.ticket, command.send, command.ageMs);
+        this.#queue(command);
+        break;
+      case "cancelSend":
+        this.#whenStored(() => this.#cancelSend(command.send));
         break;
       case "request":
       case "cancel":
@@ -185,8 +199,9 @@ export class Device implements Port {
     }
   }
 
-  #queue(ticket: string, send: Send, ageMs: number | undefined): void {
+  #queue({ ticket, send, ageMs, uploads }: Extract<Command, { type: "send" }>): void {
     if (this.#kept.sends.has(ticket)) return;
+    if (uploads?.size) this.#stored = Promise.all([this.#stored, this.#layers[0]?.keep?.(uploads)]);
     const unsent = { ticket, send, triedAt: ageMs === undefined ? undefined : now() - ageMs };
     this.#kept.putSend(ticket, send);
     this.#whenStored(() => this.tell({ type: "queued", ticket, send }));
@@ -194,9 +209,21 @@ export class Device implements Port {
     else this.#unsent.push(unsent);
   }
 
-  /** An offline device shows and transmits a send only once it is on disk, or the store has failed. The order is kept. */
+  #cancelSend(send: Send): void {
+    const unsent = this.#unsent.find((other) => isSameSend(other.send, send));
+    this.#unsent = this.#unsent.filter((other) => other !== unsent);
+    if (unsent)
+      this.#output({
+        type: "answered",
+        ticket: unsent.ticket,
+        answer: { refusal: CANCELLED, maybeDone: !!unsent.triedAt },
+      });
+    this.#at(0).down({ type: "cancelSend", send });
+  }
+
+  /** A durable device shows and transmits a send only once it is on disk, or the store has failed. The order is kept. */
   #whenStored(work: () => void): void {
-    if (this.#options.offline) this.#stored = Promise.all([this.#stored, this.#kept.saved]).then(work);
+    if (this.#isDurable) this.#stored = Promise.all([this.#stored, this.#kept.saved]).then(work);
     else work();
   }
 
@@ -246,6 +273,7 @@ export class Device implements Port {
     const all = [...this.#wishes.values()];
     const foreground = all.some((wishes) => wishes.foreground);
     this.#driver.foreground = foreground;
+    this.#driver.setPaused(all.length > 0 && all.every((wishes) => wishes.paused));
     if (all.some((wishes) => wishes.foreground !== undefined)) this.#session.setAway(!foreground);
     this.#session.setRooms(new Map(all.flatMap(({ rooms = [] }) => [...rooms])));
     const union = (of: "users" | "conversations"): string[] => [...new Set(all.flatMap((wishes) => wishes[of]))].sort();

@@ -9,6 +9,8 @@ import { randomBytes } from "../numbers.js";
 import { type ClientOptions, type Status, tokenOf, urlsOf } from "../options.js";
 import { BACKGROUND, FOREGROUND, type Session } from "../session/session.js";
 import type { Output } from "../session/types.js";
+import { expiryOf } from "../token.js";
+import { Renewal } from "./renewal.js";
 
 const FIRST_WAIT_MS = 200;
 const HANGS_MS = 2_000;
@@ -20,6 +22,7 @@ const DIAGNOSE_EVERY_MS = 10_000;
 const SHAKY = { ...FOREGROUND, silentMs: BACKGROUND.silentMs };
 /** After these, a fresh token may be good. */
 const OF_OLD_TOKENS = ["TOKEN_EXPIRED", "TOKEN_REVOKED"];
+const PAUSED: Status = { state: "offline", reason: "PAUSED", cause: "the client is paused", retryAtMs: Infinity };
 
 export function now(): number {
   return Math.floor(performance.now());
@@ -50,6 +53,8 @@ export class Driver {
   /** The last search for the cause of failed attempts; without a `failure` while it runs. */
   #diagnosis: { at: number; failure?: Failure } | undefined;
   #token = "";
+  #renewal: Renewal | undefined;
+  #isPaused = false;
   /** When the gateway first spoke on this connection. */
   #heardAt: number | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
@@ -64,6 +69,10 @@ export class Driver {
 
   get #isClosed(): boolean {
     return this.status.state === "closed";
+  }
+
+  get #isStopped(): boolean {
+    return this.#isClosed || this.#isPaused;
   }
 
   /** Connects now if there is no connection, and checks the one that there is. */
@@ -88,13 +97,25 @@ export class Driver {
   }
 
   close(refusal: Refusal): void {
-    if (this.#isClosed) return;
+    if (!this.#isClosed) this.#disconnect({ state: "closed", refusal });
+  }
+
+  /** While it is paused, it has no connection and no timer. */
+  setPaused(isPaused: boolean): void {
+    if (isPaused === this.#isPaused) return;
+    this.#isPaused = isPaused;
+    if (isPaused) this.#disconnect(PAUSED);
+    else this.wake();
+  }
+
+  #disconnect(status: Status): void {
     this.#link?.write(this.session.lastWords());
     this.#hangUp();
     this.#spare?.link.close();
+    this.#spare = this.#failure = undefined;
     this.dialer.stop();
     clearTimeout(this.#retry);
-    this.#tell({ state: "closed", refusal });
+    this.#tell(status);
   }
 
   #tell(status: Status): void {
@@ -115,7 +136,7 @@ export class Driver {
   }
 
   async #dial(): Promise<void> {
-    if (this.#dialingSince !== undefined || this.#spare || this.#isClosed) return;
+    if (this.#dialingSince !== undefined || this.#spare || this.#isStopped) return;
     this.#dialingSince = now();
     clearTimeout(this.#retry);
     if (!this.#link) this.#tell({ state: "connecting", ...this.#failure });
@@ -123,7 +144,7 @@ export class Driver {
     let token: string | undefined;
     try {
       token = await tokenOf(this.options);
-      if (this.#isClosed) return;
+      if (this.#isStopped) return;
       dialed = { token, link: await this.dialer.dial() };
     } catch (error) {
       if (error instanceof StentorError) this.close(refusal(error.reason, error.message));
@@ -133,7 +154,7 @@ export class Driver {
     } finally {
       this.#dialingSince = undefined;
     }
-    if (this.#isClosed) {
+    if (this.#isStopped) {
       dialed.link.close();
     } else if (this.#link) {
       this.#spare = dialed;
@@ -165,7 +186,7 @@ export class Driver {
   }
 
   #dialLater(failure: Failure): void {
-    if (this.#isClosed) return;
+    if (this.#isStopped) return;
     this.#failure = failure;
     // The wait grows once all gateways have had their turn.
     const round = Math.floor(this.#failures++ / this.dialer.gateways);
@@ -190,10 +211,20 @@ export class Driver {
     if (link.hasEnded) this.#lost("the gateway has closed the connection");
   }
 
+  #startRenewal(clockOffsetMs: number): void {
+    const listener = {
+      requested: () => this.touch(),
+      renewed: () => this.listener.output({ type: "renewed" }),
+      needsConnection: () => void this.#dial(),
+    };
+    this.#renewal = new Renewal(this.options, this.session.requests, listener, expiryOf(this.#token), clockOffsetMs);
+  }
+
   #hangUp(): void {
     clearTimeout(this.#timer);
+    this.#renewal?.stop();
     this.#link?.close();
-    this.#link = this.#heardAt = undefined;
+    this.#link = this.#heardAt = this.#renewal = undefined;
     this.session.disconnected();
   }
 
@@ -232,12 +263,14 @@ export class Driver {
   #passOn(): void {
     for (let output = this.session.outputs.shift(); output && !this.#isClosed; output = this.session.outputs.shift()) {
       const link = this.#link;
+      this.#renewal?.handle(output);
       if (output.type === "welcome" && link) {
         this.dialer.learn(link.url, output.welcome.gateways);
         const { gateway, app, user, device } = output.welcome;
         const identity = { app, user, device };
         const clockOffsetMs = Number(output.welcome.serverMs) - Date.now();
         this.#failure = undefined;
+        this.#startRenewal(clockOffsetMs);
         this.#tell({
           state: "online",
           clockOffsetMs,

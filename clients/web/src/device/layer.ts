@@ -1,7 +1,10 @@
-// Layers between a device and its session: the offline cache above, encryption below it. They run in the tab that has the device.
+// Layers between a device and its session: the outbox, the offline cache and encryption, in this order. They run in the tab that
+// has the device.
 
+import type { Core } from "../core.js";
 import type { Send } from "../gen/stentor/v1/client_pb.js";
 import type { ClientOptions, Identity } from "../options.js";
+import type { Upload } from "../outbox/uploads.js";
 import type { Output } from "../session/types.js";
 import type { Command, Notice } from "./messages.js";
 
@@ -10,7 +13,7 @@ import type { Command, Notice } from "./messages.js";
  * `answered`, and a request one `response` or `lost`. A layer can make its own requests under new tickets.
  */
 export type Down =
-  | Extract<Command, { type: "request" | "cancel" | "signal" }>
+  | Extract<Command, { type: "request" | "cancel" | "signal" | "cancelSend" }>
   | { type: "send"; ticket: string; send: Send }
   /** The user has read up to here. */
   | { type: "read"; conversation: string; seq: bigint }
@@ -27,12 +30,16 @@ export interface Pipe {
 
 /** A layer passes on what it does not handle. It can do so later, but in order within a conversation. */
 export interface Layer extends Pipe {
+  /** Of the uppermost layer: stores the files of a send that follows. It does not reject. */
+  keep?(uploads: Map<string, Upload>): Promise<void>;
   /** Returns when nothing is written any more. After a sign-out, `erase` follows. */
   close(): Promise<void>;
 }
 
 /** `down` leads to the next layer below, and `up` to the next one above. Both can be called at any time. */
 export interface LayerContext extends Pipe {
+  /** The client of this tab. Its calls pass all layers. */
+  client: Core;
   /** With a source of tokens that checks their identity. */
   options: ClientOptions;
   /** As the token names it. Each welcome has the verified one, whose `app` can differ. */
@@ -49,8 +56,8 @@ export interface LayerModule {
 }
 
 /** The layers that the options ask for, the uppermost first. If one fails to load, the client closes with `NOT_LOADED`. */
-export function layersOf({ offline, encryption }: ClientOptions): (LayerModule | Promise<LayerModule>)[] {
-  return [offline, encryption && loadEncryption()].filter((layer) => !!layer);
+export function layersOf({ outbox, offline, encryption }: ClientOptions): (LayerModule | Promise<LayerModule>)[] {
+  return [outbox, offline, encryption && loadEncryption()].filter((layer) => !!layer);
 }
 
 export function loadEncryption(): Promise<typeof import("../encryption/runtime.js")> {

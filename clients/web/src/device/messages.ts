@@ -4,12 +4,14 @@ import type { Notice as EncryptionNotice } from "../gen/stentor/device/v1/device
 import type { Send, Signal } from "../gen/stentor/v1/client_pb.js";
 import type { Refusal } from "../gen/stentor/v1/event_pb.js";
 import type { Status } from "../options.js";
+import type { Upload } from "../outbox/uploads.js";
 import type { Call, News, Rooms, Watched } from "../session/types.js";
 
 /** What one client wants of the device that it shares. */
 export interface Wishes extends Watched {
   /** None: the application does not say. */
   foreground?: boolean;
+  paused?: boolean;
   rooms?: Rooms;
 }
 
@@ -21,8 +23,9 @@ export type Command =
   | { type: "join"; client: string }
   /** Without wishes: the client has gone. */
   | { type: "wishes"; client: string; wishes?: Wishes }
-  /** `ageMs`: a device before this one may have transmitted it so long ago. */
-  | { type: "send"; ticket: string; send: Send; ageMs?: number }
+  /** `ageMs`: a device before this one may have transmitted it so long ago. `uploads` are by their ids in `files`. */
+  | { type: "send"; ticket: string; send: Send; ageMs?: number; uploads?: Map<string, Upload> }
+  | { type: "cancelSend"; send: Send }
   | { type: "request"; ticket: string; call: Call }
   | { type: "cancel"; ticket: string }
   /** `resumes`: the client had this stream at the device before. */
@@ -44,7 +47,7 @@ export type Notice =
   | { type: "outbox"; client: string; sends: [ticket: string, send: Send][] }
   /** The stream begins anew, as this client has asked; without a client, for all. */
   | { type: "subscribed"; client?: string; conversation: string }
-  | { type: "skipped"; conversation: string; head: bigint }
+  | { type: "uploading"; file: string; bytes: number; total: number }
   /** Cached copies of this conversation's events, or of all if it is empty, are out of date. */
   | { type: "stale"; conversation: string }
   | { type: "encryption"; notice: EncryptionNotice }

@@ -1,14 +1,14 @@
 // Where a device keeps what must outlive a page.
 
-/** Texts by key, for one device. */
-export interface Store {
-  load(): Promise<Map<string, string>>;
+/** Values by key, for one device. */
+export interface Store<Value = string> {
+  load(): Promise<Map<string, Value>>;
   /** Writes all changes or none; `undefined` removes a key. Calls take effect in their order. `flushes`: they must survive a power loss. */
-  save(changes: Map<string, string | undefined>, flushes?: boolean): Promise<void>;
+  save(changes: Map<string, Value | undefined>, flushes?: boolean): Promise<void>;
   close?(): void;
 }
 
-export async function empty(store: Store): Promise<void> {
+export async function empty<Value>(store: Store<Value>): Promise<void> {
   await store.save(new Map([...(await store.load()).keys()].map((key) => [key, undefined])));
   store.close?.();
 }
@@ -32,12 +32,12 @@ export class MemoryStore implements Store {
 const TABLE = "state";
 const OPEN_MS = 10_000;
 
-export class IndexedDbStore implements Store {
+export class IndexedDbStore<Value = string> implements Store<Value> {
   #database: Promise<IDBDatabase> | undefined;
 
   constructor(private readonly name: string) {}
 
-  async load(): Promise<Map<string, string>> {
+  async load(): Promise<Map<string, Value>> {
     const [keys, values] = await this.#transact(
       "readonly",
       false,
@@ -46,7 +46,7 @@ export class IndexedDbStore implements Store {
     return new Map(keys.result.map((key, at) => [String(key), values.result[at]]));
   }
 
-  save(changes: Map<string, string | undefined>, flushes?: boolean): Promise<void> {
+  save(changes: Map<string, Value | undefined>, flushes?: boolean): Promise<void> {
     return this.#transact("readwrite", flushes, (table) => {
       for (const [key, value] of changes) {
         if (value === undefined) table.delete(key);

@@ -2,14 +2,15 @@
 
 import type { Up } from "../device/layer.js";
 import { Driver } from "../gen/stentor/device/v1/device_pb.js";
+import { Messages } from "../gen/stentor/v1/api_pb.js";
 import type { Signaled } from "../gen/stentor/v1/client_pb.js";
 import type { Item } from "../gen/stentor/v1/event_pb.js";
 import { keyCrc, readItem } from "../wire/record.js";
 import { ENCRYPTED, type Link } from "./link.js";
-import { ask, backoff, refusalOf } from "./requests.js";
+import { ask, backoff, type Caller, refusalOf } from "./requests.js";
 import { isOfEncryption } from "./signs.js";
 
-export type Arrival = Extract<Up, { type: "events" | "state" | "ended" | "expired" | "view" | "signal" }>;
+export type Arrival = Extract<Up, { type: "events" | "state" | "skipped" | "ended" | "expired" | "view" | "signal" }>;
 type Events = Extract<Arrival, { type: "events" }>;
 
 /** Events that wait are decrypted together, up to this number, since each batch costs a durable write. */
@@ -61,7 +62,7 @@ export class Incoming {
 
   /** The stream begins anew, so what is left of the old one is dropped. */
   restart(): void {
-    this.#queue = this.#queue.filter(({ type }) => !["events", "state", "ended"].includes(type));
+    this.#queue = this.#queue.filter(({ type }) => !["events", "state", "skipped", "ended"].includes(type));
   }
 
   async #run(): Promise<void> {
@@ -99,11 +100,22 @@ export class Incoming {
     const instance = await link.engine.running();
     if (!instance) return arrival;
     if (arrival.type === "view") return { type: "view", view: await instance.view(arrival.view) };
+    if (arrival.type === "skipped" && arrival.isUnread) await this.#reportMissing(instance, arrival.head);
     if (arrival.type === "expired")
       await ask(instance, Driver.method.forget, { conversation, beforeSeq: arrival.firstSeq });
     if (arrival.type === "ended" && arrival.refusal.reason === "UNKNOWN_CONVERSATION")
       await ask(instance, Driver.method.forget, { conversation, beforeSeq: LAST_SEQ });
     return arrival;
+  }
+
+  /** A receipt follows a skip. A read of history first reports the messages that it must not pass, since they are undecryptable. */
+  async #reportMissing(instance: Caller, atLeastSeq: bigint): Promise<void> {
+    const { link, conversation } = this;
+    const read = async (): Promise<void> => {
+      if (await link.isEncrypted(conversation))
+        await ask(instance, Messages.method.history, { conversation, atLeastSeq, limit: 1, withDeleted: true });
+    };
+    await (this.#isLive ? read() : link.backlog.run(conversation, read));
   }
 
   async #events(arrival: Events): Promise<Events> {

@@ -125,6 +125,7 @@ export class EncryptionLayer implements Layer {
         break;
       case "events":
       case "state":
+      case "skipped":
       case "ended":
       case "expired":
       case "view":

@@ -58,17 +58,19 @@ export class FileCache {
       client.on("event", (event, conversation) => this.#onEvent(event, conversation)),
       client.on("expired", (conversation, firstSeq) => this.#drop(conversation, (seq) => seq > 0n && seq < firstSeq)),
       client.on("ended", (conversation) => this.#drop(conversation, () => true)),
-      client.on("status", ({ state }) => {
-        if (state === "closed") this.close();
-        for (const entry of state === "online" ? this.#entries.values() : []) {
-          const { value } = entry;
-          // An address ends with its token, and a new connection may have a new one.
-          const expires = value.state === "ready" && value.file.urlExpiresMs < Date.now() + RENEW_BEFORE_MS;
-          if (value.state === "failed" || expires) entry.dueMs = 0;
-          this.#schedule(entry);
-        }
-      }),
+      client.on("renewed", () => this.#refresh()),
+      client.on("status", ({ state }) => (state === "closed" ? this.close() : state === "online" && this.#refresh())),
     ];
+  }
+
+  /** An address ends with its token, and the connection may have a new one. */
+  #refresh(): void {
+    for (const entry of this.#entries.values()) {
+      const { value } = entry;
+      const expires = value.state === "ready" && value.file.urlExpiresMs < Date.now() + RENEW_BEFORE_MS;
+      if (value.state === "failed" || expires) entry.dueMs = 0;
+      this.#schedule(entry);
+    }
   }
 
   /** What is known now. The result is the same object until it changes. */

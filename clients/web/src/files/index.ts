@@ -1,5 +1,7 @@
 // The exports for files. Gateways serve them as /stentor-files.js.
 
+export { isQueuedFile, outbox } from "../outbox/layer.js";
+export type { Upload } from "../outbox/uploads.js";
 export { FileCache, type FilePart, type FileState, withAbsoluteUrls } from "./cache.js";
 export type { Http, HttpRequest, HttpResponse } from "./http.js";
 export { withoutLocation } from "./location.js";

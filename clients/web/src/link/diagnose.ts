@@ -1,7 +1,7 @@
 // Finds out why no connection can be opened. Browsers hide the cause of a failed WebSocket, so a page asks by HTTP.
 
-import { base64Decode } from "@bufbuild/protobuf/wire";
 import type { Refusal } from "../gen/stentor/v1/event_pb.js";
+import { expiryOf } from "../token.js";
 
 /**
  * Why a client is not connected: a stable `reason` (docs/sdks/typescript.md, "Connection failures"), and the `cause`
@@ -63,13 +63,8 @@ async function probe(url: string): Promise<keyof typeof CAUSES> {
 
 /** The refusal of a token with a hint at the clocks, if the token is valid by this device's clock and not by the cluster's. */
 export function blameClock(refusal: Refusal, token: string): Failure | undefined {
-  try {
-    const { exp } = JSON.parse(new TextDecoder().decode(base64Decode(token.split(".")[1] ?? "")));
-    const isEarly = refusal.reason === "TOKEN_EXPIRED" && exp * 1_000 > Date.now() + CLOCK_TOLERANCE_MS;
-    if (!isEarly && !refusal.message.includes("`nbf`")) return undefined;
-    const whose = isEarly ? "this device's or the cluster's" : "the token issuer's or the cluster's";
-    return { reason: "CLOCK_WRONG", cause: `${refusal.message}; ${whose} clock is wrong` };
-  } catch {
-    return undefined;
-  }
+  const isEarly = refusal.reason === "TOKEN_EXPIRED" && expiryOf(token) > Date.now() + CLOCK_TOLERANCE_MS;
+  if (!isEarly && !refusal.message.includes("`nbf`")) return undefined;
+  const whose = isEarly ? "this device's or the cluster's" : "the token issuer's or the cluster's";
+  return { reason: "CLOCK_WRONG", cause: `${refusal.message}; ${whose} clock is wrong` };
 }

@@ -1,7 +1,7 @@
 // Which gateway is tried next, and the race of the two transports.
 
 import { describe } from "../error.js";
-import type { Link, Opener, Transport } from "./link.js";
+import { isUrl, type Link, type Opener, type Transport } from "./link.js";
 
 /** How long the WebSocket waits for WebTransport, unless that has failed the last time. */
 export const HEAD_START_MS = 500;
@@ -37,7 +37,7 @@ export class Dialer {
   learn(url: string, addresses: string[]): void {
     // An address that is a given URL's host keeps that URL's path prefix.
     const known = (other: string): string =>
-      this.given.find((given) => URL.canParse(other) && new URL(given).origin === new URL(other).origin) ?? other;
+      this.given.find((given) => isUrl(other) && new URL(given).origin === new URL(other).origin) ?? other;
     const others = addresses.slice(0, LEARNED_GATEWAYS).map((address) => known(`${new URL(url).protocol}//${address}`));
     this.#urls = [...new Set([...this.given, ...others])].filter((other) => other !== url).concat(url);
   }

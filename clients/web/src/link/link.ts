@@ -5,6 +5,15 @@ export type Transport = "webtransport" | "websocket";
 /** The path of both transports. */
 export const PATH = "/stentor/1";
 
+/** React Native lacks `URL.canParse`, and its `URL` accepts any text. */
+export function isUrl(text: string): boolean {
+  try {
+    return !!new URL(text).hostname;
+  } catch {
+    return false;
+  }
+}
+
 export abstract class Link {
   abstract readonly transport: Transport;
   onBytes: (bytes: Uint8Array) => void = () => {};

@@ -32,7 +32,8 @@ class SocketLink extends Link {
 
 export function webSockets(make: (url: string) => WebSocket): Opener {
   return async (url, signal) => {
-    signal.throwIfAborted();
+    // Older versions of React Native lack `throwIfAborted`.
+    if (signal.aborted) throw signal.reason;
     const socket = make(url.replace(/^http/, "ws") + PATH);
     const opened = new Promise((resolve, reject) => {
       socket.onopen = resolve;

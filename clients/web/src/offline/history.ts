@@ -4,7 +4,8 @@ import { create } from "@bufbuild/protobuf";
 import { type HistoryRequest, type HistoryResponse, HistoryResponseSchema } from "../gen/stentor/v1/client_pb.js";
 import { type Event, Relation } from "../gen/stentor/v1/event_pb.js";
 import { min } from "../numbers.js";
-import { firstSeq, isFiltered } from "../wire/record.js";
+import { isFolded } from "../relations.js";
+import { firstSeq, isMessage } from "../wire/record.js";
 import type { Cached } from "./conversation.js";
 import { clipped, LAST_SEQ } from "./log.js";
 
@@ -15,15 +16,30 @@ function isLikeStream({ withDeleted, withErasures, held }: HistoryRequest): bool
   return withDeleted && withErasures && !held;
 }
 
-/** Whether the response has consecutive events that the cache can keep. */
-export function isCacheable(request: HistoryRequest): boolean {
-  return isLikeStream(request) && !request.thread && !isFiltered(request);
+/** Whether the response is about a consecutive range of the events that the cache keeps. */
+export function isRange(request: HistoryRequest): boolean {
+  return isLikeStream(request) && !request.thread && request.aroundMs === undefined && !request.seqs.length;
 }
 
-/** Undefined if the cache cannot tell. A page ends early, with `more`, where the cached range does. */
-export async function readHistory({ row, log }: Cached, request: HistoryRequest): Promise<HistoryResponse | undefined> {
+/** Whether a page has every event of its range. A folded range looks like one that is withheld from the reader. */
+export function isComplete({ messagesOnly, folded }: HistoryRequest, { events }: HistoryResponse): boolean {
+  return !messagesOnly && !(folded && events.some(isFolded));
+}
+
+/** Undefined if the cache cannot tell. Like an older server, it folds nothing and keeps the replies of threads. */
+export async function readHistory(cached: Cached, request: HistoryRequest): Promise<HistoryResponse | undefined> {
+  const page = await readEvents(cached, request);
+  if (!page || !request.messagesOnly) return page;
+  const [first, last] = page.more ? [page.events[0], page.events.at(-1)] : [];
+  if (request.afterSeq !== undefined) page.newerSeq = last?.seq ?? 0n;
+  else page.olderSeq = first ? firstSeq(first) : 0n;
+  return { ...page, events: page.events.filter(isMessage) };
+}
+
+/** A page ends early, with `more`, where the cached range does. */
+async function readEvents({ row, log }: Cached, request: HistoryRequest): Promise<HistoryResponse | undefined> {
   const { afterSeq, beforeSeq, thread, seqs } = request;
-  const isUnsupported = request.linearizable || request.messagesOnly || request.aroundMs !== undefined;
+  const isUnsupported = request.linearizable || request.aroundMs !== undefined;
   if (!row.to || isUnsupported || !isLikeStream(request) || request.atLeastSeq > row.to) return undefined;
   if (afterSeq !== undefined && beforeSeq !== undefined) return undefined;
   const page = (events: Event[], more: boolean): HistoryResponse =>

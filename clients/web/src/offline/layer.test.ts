@@ -9,7 +9,7 @@ import { MemoryStore, type Store } from "../device/store.js";
 import { refusal } from "../error.js";
 import { InboxResponseSchema } from "../gen/stentor/v1/api_pb.js";
 import { HistoryResponseSchema, WelcomeSchema } from "../gen/stentor/v1/client_pb.js";
-import { EventKind, EventSchema } from "../gen/stentor/v1/event_pb.js";
+import { EventKind, EventSchema, HiddenReason } from "../gen/stentor/v1/event_pb.js";
 import { randomId } from "../numbers.js";
 import type { ClientOptions } from "../options.js";
 import { Timeline } from "../timeline.js";
@@ -102,6 +102,40 @@ test("a client without a token pages through its inbox, and keeps what is read f
   expect((await third.client.countUnread({})).conversations).toBe(2);
   expect(await third.next("read")).toMatchObject({ conversation: "c0", seq: 9n });
   await expect(new Bench().client.inbox({})).rejects.toMatchObject({ reason: "NOT_STORED", retryable: true });
+});
+
+test("the cache keeps no folded range, and reads the events behind it", async () => {
+  const first = new Bench();
+  await first.fill(1);
+  const bench = new Bench(first.user);
+  const below = await bench.connect();
+  const respond = async (reason: HiddenReason, from: bigint): Promise<unknown> => {
+    let request = await bench.next("request");
+    // The layer also asks for the inbox entries.
+    for (; request.call.case !== "history"; request = await bench.next("request"))
+      below.up({
+        type: "response",
+        ticket: request.ticket,
+        result: { case: "refusal", value: refusal("NOT_BUILT", "") },
+      });
+    const items = [{ item: { case: "hidden", value: { from, to: 4n, reason } } } as const];
+    below.up({
+      type: "response",
+      ticket: request.ticket,
+      result: { case: "history", value: create(HistoryResponseSchema, { items, head: 9n }) },
+    });
+    return request.call.value;
+  };
+  await Promise.all([
+    bench.client.history({ conversation: "c0", beforeSeq: 5n, folded: true }),
+    respond(HiddenReason.NOT_FOR_YOU, 2n),
+  ]);
+  await expect.poll(() => bench.passed.length, { timeout: 10_000 }).toBeGreaterThan(0);
+  expect(await respond(HiddenReason.BEFORE_JOIN, 3n)).toMatchObject({ beforeSeq: 5n, limit: 3, folded: false });
+  await new Promise(setImmediate);
+  await bench.client.close();
+  const { events } = await new Bench(first.user).client.history({ conversation: "c0", beforeSeq: 5n });
+  expect(events.map(({ hidden }) => hidden)).toMatchObject([{ from: 3n, reason: HiddenReason.BEFORE_JOIN }]);
 });
 
 test("a timeline shows what is cached, and reads it again with a connection", async () => {

@@ -6,11 +6,11 @@ import * as pb from "../gen/stentor/v1/client_pb.js";
 import { ConversationSchema } from "../gen/stentor/v1/event_pb.js";
 import type { Call, Result } from "../session/types.js";
 import type { InboxItem } from "../stores/inbox-item.js";
-import { readPage } from "../wire/record.js";
+import { firstSeq, readPage } from "../wire/record.js";
 import type { Cache, Value } from "./cache.js";
 import type { Row } from "./conversation.js";
 import { result } from "./database.js";
-import { isCacheable, readHistory } from "./history.js";
+import { isComplete, isRange, readHistory } from "./history.js";
 import { countUnread, itemsOf, readInbox, STORED_CURSOR } from "./inbox.js";
 
 /** What the reads tell their layer. */
@@ -20,6 +20,8 @@ export interface Reader {
   readonly app: string;
   /** The server has described these conversations. With `areLatest`, they begin the inbox. */
   listed(entries: api.InboxEntry[], areLatest: boolean): void;
+  /** A page with gaps has shown the events from this seq on. */
+  shown(conversation: string, from: bigint): void;
   /** The server has named a conversation's head. */
   heard(conversation: string, head: bigint): void;
 }
@@ -89,12 +91,14 @@ function history(request: pb.HistoryRequest, reader: Reader): Read {
       return value && { case: "history", value: Object.assign(value, { isStored: true }) };
     },
     learn(response) {
-      if (response.case !== "history" || response.value.outsider || !isCacheable(request)) return;
+      if (response.case !== "history" || response.value.outsider || !isRange(request)) return;
       const page = readPage(reader.app, request, response.value);
-      void cache.change([conversation], (cached) => {
+      const [[first], isWhole] = [page.events, isComplete(request, page)];
+      void cache.change([conversation], async (cached) => {
         cached.row.usedMs = Math.max(cached.row.usedMs, Date.now());
-        return cached.page(page);
+        if (isWhole) await cached.page(page);
       });
+      if (first && !isWhole) reader.shown(conversation, firstSeq(first));
       reader.heard(conversation, page.head);
     },
   };

@@ -1,5 +1,5 @@
-// What the cache reads by itself, one call at a time: the events that it has missed, the end of the latest conversations, and
-// the inbox entries that the application has not read on this connection.
+// What the cache reads by itself, one call at a time: the events that it has missed, the end of the latest conversations, the
+// events behind folded pages, and the inbox entries that the application has not read on this connection.
 
 import { create } from "@bufbuild/protobuf";
 import type { Calls } from "../calls.js";
@@ -12,7 +12,7 @@ import {
   type Sent,
   SentSchema,
 } from "../gen/stentor/v1/client_pb.js";
-import { max } from "../numbers.js";
+import { max, min } from "../numbers.js";
 import type { Identity } from "../options.js";
 import { invoke } from "../rpc.js";
 import { readPage } from "../wire/record.js";
@@ -35,6 +35,8 @@ export class Sync implements Reader {
   identity: Identity;
   /** The highest heads that may be beyond the cached ranges. */
   readonly #heads = new Map<string, bigint>();
+  /** The lowest seqs that folded pages have shown. */
+  readonly #shown = new Map<string, bigint>();
   readonly #prefetched = new Set<string>();
   /** Conversations whose entries the server has described on this connection, and that no event has left in doubt. */
   readonly #current = new Set<string>();
@@ -70,6 +72,11 @@ export class Sync implements Reader {
 
   heard(conversation: string, head: bigint): void {
     this.#heads.set(conversation, max(head, this.#heads.get(conversation) ?? 0n));
+    this.#soon();
+  }
+
+  shown(conversation: string, from: bigint): void {
+    this.#shown.set(conversation, min(from, this.#shown.get(conversation) ?? from));
     this.#soon();
   }
 
@@ -115,8 +122,15 @@ export class Sync implements Reader {
     for (const row of (await read([...heads.keys()])) ?? []) {
       if (row && this.#isOnline) await this.#catchUp(row, heads.get(row.id) ?? 0n).catch(() => {});
     }
+    const shown = new Map(this.#shown);
+    this.#shown.clear();
+    for (const [id, from] of shown) {
+      const [row] = (await read([id])) ?? [];
+      if (this.#isOnline)
+        await this.#extend(id, row?.from || (heads.get(id) ?? 0n) + 1n, from, !!row?.to).catch(() => {});
+    }
     this.#isRunning = false;
-    if (this.#heads.size || this.#checksEntries) this.#soon();
+    if (this.#heads.size || this.#shown.size || this.#checksEntries) this.#soon();
   }
 
   async #checkEntries(): Promise<void> {
@@ -160,6 +174,14 @@ export class Sync implements Reader {
         await cached.page(page);
       });
     }
+  }
+
+  /** Reads the events from `from` on that lie before `before`, where the cached range begins if `hasRange`. */
+  async #extend(id: string, before: bigint, from: bigint, hasRange: boolean): Promise<void> {
+    if (from >= before) return;
+    const limit = Number(min(before - from, MAX_GAP));
+    const page = await this.#history(id, { beforeSeq: hasRange ? before : undefined, limit });
+    await this.cache.change([id], (cached) => cached.page(page));
   }
 
   async #history(conversation: string, fields: Partial<HistoryRequest>): Promise<HistoryResponse> {

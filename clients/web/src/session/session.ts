@@ -46,6 +46,10 @@ export interface SessionConfig {
   withContacts?: boolean;
   /** Also hear of the read cursors that the user's other devices move. */
   withReadPositions?: boolean;
+  /** Until the session is first up to date, conversations without a cursor start at their heads. */
+  skipHistory?: boolean;
+  /** A stream that is further behind at a resume starts at its head. */
+  maxBacklog?: bigint;
   /** Event bytes that may be on their way. */
   creditBytes: number;
   seed: bigint;
@@ -59,6 +63,8 @@ class Connection {
   control: Uint8Array[] = [];
   /** Conversations that have had a stream on it. */
   streamed = new Set<string>();
+  /** Those that were subscribed after the resume. The gateway never skips their events. */
+  subscribed = new Set<string>();
   wakes: [at: number, conversation: string][] = [];
   /** Event bytes that were taken and not granted again. */
   owed = 0;
@@ -86,6 +92,7 @@ export class Session {
   #connection: Connection | undefined;
   #away: boolean | undefined;
   #rooms: Rooms = new Map();
+  #wasUpToDate = false;
 
   constructor(private readonly config: SessionConfig) {
     this.#draws = new Draws(config.seed);
@@ -123,6 +130,7 @@ export class Session {
     this.#use(conversation);
     this.#streams.set(conversation, new Stream(after, this.#open?.streamed.has(conversation)));
     this.#open?.streamed.add(conversation);
+    this.#open?.subscribed.add(conversation);
     this.#open?.control.push(subscription(conversation, after));
     if (this.#rooms.has(conversation)) this.#watchRoom(conversation);
   }
@@ -360,6 +368,7 @@ export class Session {
           this.outputs.push({ type: "viewed", conversation: frame.conversation, events: [], skippedTo: frame.uptoSeq });
         break;
       case "stentor.v1.UpToDate":
+        this.#wasUpToDate = true;
         this.outputs.push({ type: "upToDate" });
         break;
       case "stentor.v1.Signaled":
@@ -401,9 +410,17 @@ export class Session {
       seq: this.position(conversation),
     }));
     const delivered = cursors.filter(({ seq }) => seq !== undefined);
-    const { onlyListed, creditBytes, withContacts } = this.config;
+    const { onlyListed, creditBytes, withContacts, maxBacklog } = this.config;
+    const skipHistory = this.config.skipHistory && !this.#wasUpToDate;
     connection.control.push(
-      encode("resume", { delivered, onlyListed, withContacts, creditBytes: BigInt(creditBytes) }),
+      encode("resume", {
+        delivered,
+        onlyListed,
+        withContacts,
+        skipHistory,
+        maxBacklog,
+        creditBytes: BigInt(creditBytes),
+      }),
     );
     for (const { conversation, seq } of cursors) {
       if (seq === undefined) connection.control.push(subscription(conversation, seq));
@@ -436,7 +453,7 @@ export class Session {
   }
 
   #state(now: number, connection: Connection, state: ConversationState): void {
-    const { conversation, head } = state;
+    const { conversation, head, afterSeq } = state;
     if (this.config.onlyListed && !this.#passed.has(conversation)) return;
     // An outsider's state without a stream is the late response to a subscription that has ended.
     if (!this.config.onlyListed && !this.#streams.has(conversation) && !state.outsider) {
@@ -446,6 +463,15 @@ export class Session {
     const stream = this.#streams.get(conversation);
     stream?.state(head);
     if (stream) stream.isViewed &&= state.outsider;
+    const maySkip = this.config.skipHistory || this.config.maxBacklog !== undefined;
+    if (maySkip && !connection.subscribed.has(conversation) && afterSeq > (stream?.cursor ?? afterSeq)) {
+      stream?.skip(afterSeq);
+      this.outputs.push(
+        stream?.isViewed
+          ? { type: "viewed", conversation, events: [], skippedTo: afterSeq }
+          : { type: "skipped", conversation, head: afterSeq, isUnread: state.read < afterSeq },
+      );
+    }
     this.#cursors.state(now, state);
     this.#sends.state(now, conversation, state.lastSendNo);
     if (!(stream ? stream.isViewed : state.outsider)) this.outputs.push({ type: "state", conversation, head });

@@ -40,7 +40,10 @@ export type News =
   | { type: "viewers"; viewers: Viewers }
   | { type: "ended"; conversation: string; refusal: Refusal }
   | { type: "state"; conversation: string; head: bigint }
+  /** The stream continues after `head`. With `isUnread`, the user has not read that far. */
+  | { type: "skipped"; conversation: string; head: bigint; isUnread?: boolean }
   | { type: "upToDate" }
+  | { type: "renewed" }
   | { type: "signal"; signal: Signaled }
   | { type: "signalRefused"; refused: SignalRefused }
   | { type: "received"; received: Received }

@@ -16,6 +16,13 @@ export type Source = Pick<Client, "inbox" | "list">;
 /** The most that one call takes or returns. */
 export const PAGE = 100;
 
+export function sourceWithFields(client: Source): Source {
+  return {
+    inbox: (request) => client.inbox({ ...request, withFields: true }),
+    list: (request) => client.list({ ...request, withFields: true }),
+  };
+}
+
 export async function readPage(client: Source, query: InboxQuery): Promise<InboxResponse> {
   try {
     return await client.inbox(query);

@@ -4,11 +4,12 @@ import type { Client } from "../client.js";
 import type { StentorError } from "../error.js";
 import type { Event } from "../gen/stentor/v1/event_pb.js";
 import { Timeline, type TimelineOptions } from "../timeline.js";
-import { notAmong, type Outgoing } from "./outgoing.js";
+import { withChanges } from "./changes.js";
+import { notAmong, type Outgoing, type OutgoingStore } from "./outgoing.js";
 import { Cell, type ReadableStore, stable } from "./store.js";
 
 export interface MessagesSnapshot {
-  /** As in `Timeline`. An event keeps its identity until it changes. */
+  /** As in `Timeline`, with the queued changes applied. An event keeps its identity until it changes. */
   readonly events: readonly Event[];
   readonly outgoing: readonly Outgoing[];
   readonly hasOlder: boolean;
@@ -19,7 +20,7 @@ export interface MessagesSnapshot {
   readonly error: StentorError | undefined;
 }
 
-const EMPTY: MessagesSnapshot = {
+export const EMPTY: MessagesSnapshot = {
   events: [],
   outgoing: [],
   hasOlder: false,
@@ -44,7 +45,7 @@ export class MessagesStore implements ReadableStore<MessagesSnapshot> {
   constructor(
     private readonly client: Client,
     private readonly conversation: string,
-    private readonly outgoing: ReadableStore<readonly Outgoing[]>,
+    private readonly outgoing: OutgoingStore,
     private readonly options: TimelineOptions,
   ) {}
 
@@ -57,7 +58,12 @@ export class MessagesStore implements ReadableStore<MessagesSnapshot> {
     const timeline = new Timeline(this.client, this.conversation, this.options);
     this.#timeline = timeline;
     const update = (): void => this.#update(timeline);
-    const stops = [timeline.on("change", update), this.outgoing.subscribe(update), () => timeline.close()];
+    const stops = [
+      timeline.on("change", update),
+      this.outgoing.of(this.conversation).subscribe(update),
+      this.outgoing.changes(this.conversation).subscribe(update),
+      () => timeline.close(),
+    ];
     update();
     return () => {
       for (const stop of stops) stop();
@@ -68,9 +74,14 @@ export class MessagesStore implements ReadableStore<MessagesSnapshot> {
 
   #update({ events, hasOlder, hasNewer, isLoaded, upto, error }: Timeline): void {
     const [before, { thread }] = [this.#cell.getSnapshot(), this.options];
-    const sends = this.outgoing.getSnapshot().filter(({ send }) => !thread || send.replyTo === thread);
-    const outgoing = stable(before.outgoing, notAmong(sends, events, this.client.identity?.user ?? ""));
-    const after = { events: stable(before.events, events), outgoing, hasOlder, hasNewer, isLoaded, upto, error };
+    const [user, changes] = [this.client.identity?.user ?? "", this.outgoing.changes(this.conversation).getSnapshot()];
+    const changed = changes.length ? events.map((event) => withChanges(event, changes, user)) : events;
+    const sends = this.outgoing
+      .of(this.conversation)
+      .getSnapshot()
+      .filter(({ send }) => !thread || send.replyTo === thread);
+    const outgoing = stable(before.outgoing, notAmong(sends, events, user));
+    const after = { events: stable(before.events, changed), outgoing, hasOlder, hasNewer, isLoaded, upto, error };
     this.#cell.set(stable(before, after));
   }
 }

@@ -1,9 +1,10 @@
-// The device's sends that are not events yet: pending, accepted but not streamed, or refused.
+// The device's sends and changes that are not events yet: pending, accepted but not streamed, or refused.
 
 import type { Client } from "../client.js";
 import { StentorError } from "../error.js";
-import type { Send } from "../gen/stentor/v1/client_pb.js";
+import type { Send, Sent } from "../gen/stentor/v1/client_pb.js";
 import type { Event } from "../gen/stentor/v1/event_pb.js";
+import { type Change, type ChangeFields, changeOf, messageOfChange } from "../outbox/changes.js";
 import { Cell, Lazy, type ReadableStore, stable } from "./store.js";
 
 export interface Outgoing {
@@ -23,6 +24,8 @@ export function notAmong(outgoing: readonly Outgoing[], events: readonly Event[]
 
 export class OutgoingStore {
   readonly #cells = new Lazy(() => new Cell<readonly Outgoing[]>([]));
+  readonly #changes = new Lazy(() => new Cell<readonly Change[]>([]));
+  readonly #decoded = new WeakMap<Send, Change | undefined>();
   readonly #answered = new Map<string, Outgoing[]>();
   #pending = new Map<string, Outgoing[]>();
   readonly #wrapped = new WeakMap<Send, Outgoing>();
@@ -36,7 +39,7 @@ export class OutgoingStore {
     client.on("answered", (send, answer) => {
       if (answer instanceof StentorError) {
         const { reason, message, maybeDone } = answer;
-        this.add({ send, refusal: { reason, message, maybeDone } });
+        if (!changeOf(send) && reason !== "CANCELLED") this.add({ send, refusal: { reason, message, maybeDone } });
       } else if (!answer.repeat && answer.seq > (this.#streamed.get(send.conversation) ?? 0n)) {
         this.add({ send, seq: answer.seq });
       }
@@ -49,6 +52,16 @@ export class OutgoingStore {
     return this.#cells.of(conversation);
   }
 
+  /** The queued changes of a conversation, in their order. A refused one leaves at once. */
+  changes(conversation: string): ReadableStore<readonly Change[]> {
+    return this.#changes.of(conversation);
+  }
+
+  /** These three queue the client's call of the same name like a send, and work unbound. They need the option `outbox`. */
+  readonly edit = (request: ChangeFields<"edit">): Promise<Sent> => this.#queue("edit", request);
+  readonly delete = (request: ChangeFields<"delete">): Promise<Sent> => this.#queue("delete", request);
+  readonly react = (request: ChangeFields<"react">): Promise<Sent> => this.#queue("react", request);
+
   /** Adds a send with its response, such as a refused one that the application has kept over a reload. */
   add(outgoing: Outgoing): void {
     const { conversation } = outgoing.send;
@@ -58,6 +71,16 @@ export class OutgoingStore {
 
   dismiss(send: Send): void {
     this.#keep(send.conversation, (other) => other.send !== send);
+  }
+
+  async #queue<Type extends Change["type"]>(type: Type, request: ChangeFields<Type>): Promise<Sent> {
+    this.client.requireOutbox();
+    return this.client.send(request.conversation ?? "", messageOfChange(type, request));
+  }
+
+  #changeOf(send: Send): Change | undefined {
+    if (!this.#decoded.has(send)) this.#decoded.set(send, changeOf(send));
+    return this.#decoded.get(send);
   }
 
   #advance(conversation: string, upto: bigint): void {
@@ -88,7 +111,19 @@ export class OutgoingStore {
     const answered = this.#answered.get(conversation) ?? [];
     const sends = new Set(answered.map(({ send }) => send));
     const pending = this.#pending.get(conversation)?.filter(({ send }) => !sends.has(send)) ?? [];
-    const cell = this.#cells.of(conversation);
-    cell.set(stable(cell.getSnapshot(), [...answered, ...pending]));
+    const all = [...answered, ...pending];
+    const [cell, changes] = [this.#cells.of(conversation), this.#changes.of(conversation)];
+    cell.set(
+      stable(
+        cell.getSnapshot(),
+        all.filter(({ send }) => !this.#changeOf(send)),
+      ),
+    );
+    changes.set(
+      stable(
+        changes.getSnapshot(),
+        all.flatMap(({ send }) => this.#changeOf(send) ?? []),
+      ),
+    );
   }
 }

@@ -19,6 +19,11 @@ import { TypingStore } from "./typing.js";
 /** Searches whose stores are kept. */
 const SEARCHES = 8;
 
+export interface StoresOptions {
+  /** The inbox has the custom fields of each conversation's details. */
+  withFields?: boolean;
+}
+
 /** Create one for each client, outside of components. It loads nothing before the first subscription, and ends with the client. */
 export class Stores {
   readonly status: ReadableStore<Status>;
@@ -33,11 +38,14 @@ export class Stores {
   readonly #messages = new Map<string, MessagesStore>();
   readonly #searches = new Map<string, ReadableStore<InboxSnapshot>>();
 
-  constructor(readonly client: Client) {
+  constructor(
+    readonly client: Client,
+    { withFields = false }: StoresOptions = {},
+  ) {
     const status = new Cell(client.status);
     client.on("status", (now) => status.set(now));
     this.status = status;
-    this.inbox = new InboxStore(client);
+    this.inbox = new InboxStore(client, withFields);
     this.outline = inboxOutline(client);
     this.profiles = new ProfileStore(client);
     this.presence = new PresenceStore(client);
@@ -49,8 +57,7 @@ export class Stores {
   /** The same store for the same conversation and `thread`. The other options count when it is first asked for. */
   messages(conversation: string, options: TimelineOptions = {}): MessagesStore {
     const key = `${options.thread ?? 0} ${conversation}`;
-    const store =
-      this.#messages.get(key) ?? new MessagesStore(this.client, conversation, this.outgoing.of(conversation), options);
+    const store = this.#messages.get(key) ?? new MessagesStore(this.client, conversation, this.outgoing, options);
     this.#messages.set(key, store);
     return store;
   }

@@ -151,7 +151,8 @@ export function forgetAccount(account: string): void {
   write("localStorage", account, undefined);
   if (read("localStorage", ACCOUNT) === account) write("localStorage", ACCOUNT, undefined);
   const database = databaseOf(account);
-  for (const layer of ["", "/offline", "/encryption"]) globalThis.indexedDB?.deleteDatabase(database + layer);
+  for (const layer of ["", "/offline", "/uploads", "/encryption"])
+    globalThis.indexedDB?.deleteDatabase(database + layer);
   // Listing finds those of other layers too, but takes longer than a page that is closing has.
   const dropLayers = (all: IDBDatabaseInfo[]): void => {
     for (const { name } of all) if (name?.startsWith(`${database}/`)) indexedDB.deleteDatabase(name);

@@ -44,6 +44,7 @@ export class Attached {
   readonly #stop = new AbortController();
   #id: string | undefined;
   #isRetryable = false;
+  #preparing: Promise<Prepared> | undefined;
 
   constructor(
     private readonly room: Room,
@@ -67,6 +68,13 @@ export class Attached {
     );
   }
 
+  /** What is uploaded. It is prepared once, unless that fails. */
+  content(): Promise<Prepared> {
+    this.#preparing ??= (async () => this.prepare(this.source))();
+    this.#preparing.catch(() => (this.#preparing = undefined));
+    return this.#preparing;
+  }
+
   /** Continues an upload that has given up while there was no connection. */
   reconnected(): void {
     if (this.problem.peek() && this.#isRetryable) this.start();
@@ -86,7 +94,7 @@ export class Attached {
   async #upload(): Promise<void> {
     const { signal } = this.#stop;
     signal.throwIfAborted();
-    const { content, ...options } = this.prepared.peek() ?? (await this.prepare(this.source));
+    const { content, ...options } = await this.content();
     signal.throwIfAborted();
     const shown = [FileKind.PICTURE, FileKind.STICKER].includes(options.kind) ? content : options.thumbnail;
     if (shown) this.preview.value ||= URL.createObjectURL(shown);
@@ -121,6 +129,8 @@ export interface Parcel {
   items: Attached[];
   /** Parcels of one send go out in their order. */
   after?: Parcel;
+  /** It is about to move to the SDK's outbox. */
+  isQueuing?: boolean;
 }
 
 /** What is attached in one composer. */
@@ -201,6 +211,7 @@ export class Media {
   readonly #trays = new WeakMap<Writing, Tray>();
   readonly #reported = new WeakSet<Parcel>();
   readonly #note = note("parcels");
+  #queued: Promise<void> = Promise.resolve();
 
   constructor(private readonly chat: Chat) {
     this.cache = new FileCache(chat.client);
@@ -222,7 +233,21 @@ export class Media {
   }
 
   post(parcel: Parcel): void {
+    parcel.isQueuing = this.chat.status.peek().state !== "online";
     this.parcels.value = [...this.parcels.value, parcel];
+    if (parcel.isQueuing) this.#queued = this.#queued.then(() => this.#queue(parcel));
+  }
+
+  /** Without a connection, the SDK's outbox takes the message with its files. It keeps them over a reload. */
+  async #queue(parcel: Parcel): Promise<void> {
+    const { room, message, items } = parcel;
+    const uploads = await Promise.all(items.map((item) => item.content())).catch(() => undefined);
+    const isTaken = uploads && parcel.items === items && this.chat.status.peek().state !== "closed";
+    parcel.isQueuing = false;
+    this.parcels.value = this.parcels.value.filter((other) => !isTaken || other !== parcel);
+    if (!isTaken) return;
+    for (const item of items) item.cancel();
+    room.send(message, uploads);
   }
 
   /** Takes one file out of a waiting message. Without files the message is not sent, and its caption returns to the composer. */
@@ -248,7 +273,7 @@ export class Media {
         if (this.chat.current.peek() !== room) this.chat.report(t.media.notSentIn(room.title, problem));
       }
       const files = items.flatMap(({ file }) => file.value?.id ?? []);
-      if (files.length < items.length || (after && all.includes(after))) continue;
+      if (parcel.isQueuing || files.length < items.length || (after && all.includes(after))) continue;
       this.parcels.value = all.filter((other) => other !== parcel);
       room.send({ ...message, files });
       for (const item of items) item.release();

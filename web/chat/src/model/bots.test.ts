@@ -1,10 +1,7 @@
-// Answers and streams of bots, in the orders in which signals, responses and events can arrive.
+// Answers of bots, in the orders in which signals and responses can arrive.
 
-import { create } from "@bufbuild/protobuf";
-import { EventSchema } from "@stentor/client";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { ANSWER_MS, BotAnswers } from "./bot-answers.js";
-import { BotStreams, STREAM_MS } from "./bot-streams.js";
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -36,28 +33,4 @@ test("a press ends without an answer, and a late one gets a row", async () => {
   expect(rows(answers)).toEqual(["shop: late"]);
   for (let at = 0; at < 99; at++) answers.received("shop", answer(9n, "more"));
   expect(rows(answers)).toHaveLength(50);
-});
-
-test("a stream ends by its own bot's message or by silence, and a late signal does not revive it", () => {
-  const streams = new BotStreams();
-  const texts = (): string[] => streams.all.value.map(({ text }) => text);
-  const say = (sender: string, value: string, fields = {}): void =>
-    streams.onMessage(create(EventSchema, { sender, fields, content: { case: "text", value } }));
-  streams.received({ bot: "shop", stream: "a", text: "One" });
-  streams.received({ bot: "shop", stream: "telegram-1", text: "Draft" });
-  streams.received({ bot: "shop", stream: "a", text: "One two" });
-  say("desk", "x", { "stentor.stream": "a" });
-  expect(texts()).toEqual(["One two", "Draft"]);
-  say("shop", "Drafted");
-  expect(texts()).toEqual(["One two"]);
-  say("shop", "One two three", { "stentor.stream": "a" });
-  streams.received({ bot: "shop", stream: "a", text: "One two th" });
-  expect(texts()).toEqual([]);
-  streams.received({ bot: "shop", stream: "a", text: "New" });
-  vi.advanceTimersByTime(STREAM_MS - 1);
-  streams.received({ bot: "shop", stream: "a", text: "New one" });
-  vi.advanceTimersByTime(STREAM_MS - 1);
-  expect(texts()).toEqual(["New one"]);
-  vi.advanceTimersByTime(1);
-  expect(texts()).toEqual([]);
 });

@@ -7,17 +7,14 @@ import {
   Bots,
   type ConversationBot,
   type Event,
-  isMessage,
   keyboardOf,
   Relation,
   type ReplyKeyboard,
   type Signaled,
-  streamedOf,
 } from "@stentor/client";
 import { readJson, write } from "../../../shared/storage.js";
 import { accountKey } from "./account.js";
 import { BotAnswers } from "./bot-answers.js";
-import { BotStreams } from "./bot-streams.js";
 import { coalesce } from "./coalesce.js";
 import type { Room } from "./room.js";
 
@@ -25,7 +22,6 @@ export class RoomBots {
   /** Undefined until the server has told. */
   readonly #listed = signal<ConversationBot[] | undefined>(undefined);
   readonly answers: BotAnswers = new BotAnswers(() => this.#lastSeq());
-  readonly streams: BotStreams = new BotStreams();
   /** The presses that wait for their answers, by `pressKey`. */
   readonly pressed = signal<string[]>([]);
   /** The reply keyboard that the user has opened or closed by hand. */
@@ -101,17 +97,15 @@ export class RoomBots {
 
   /** Views check again that the sender is a bot, since its profile may still be loading. */
   onSignal(signal: Signaled): void {
-    const [answer, streamed, { user: bot }] = [answerOf(signal), streamedOf(signal), signal];
-    if (!(answer || streamed) || this.room.isEncrypted) return;
+    const [answer, { user: bot }] = [answerOf(signal), signal];
+    if (!answer || this.room.isEncrypted) return;
     if (this.room.chat.people.profile(bot) && !this.isBot(bot)) return;
-    if (answer) this.answers.received(bot, answer);
-    if (streamed) this.streams.received({ ...streamed, bot });
+    this.answers.received(bot, answer);
   }
 
   onEvent(event: Event): void {
     if (event.seq > this.#head) this.#head = event.seq;
     if (event.relation === Relation.CLEARED) this.answers.clear();
-    if (isMessage(event)) this.streams.onMessage(event);
   }
 
   #lastSeq(): bigint {

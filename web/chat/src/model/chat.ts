@@ -3,6 +3,8 @@
 import { batch, computed, effect, type ReadonlySignal, signal } from "@preact/signals";
 import {
   type Client,
+  changeOf,
+  GrowingAnswers,
   type InboxSnapshot,
   isHidden,
   isPostsChannel,
@@ -35,6 +37,7 @@ const GONE = ["NOT_A_PARTICIPANT", "UNKNOWN_CONVERSATION"];
 
 export class Chat {
   readonly stores: Stores;
+  readonly growing: GrowingAnswers;
   readonly people: People;
   readonly social: Social;
   readonly pushes: Pushes;
@@ -80,6 +83,7 @@ export class Chat {
     readonly user: string,
   ) {
     this.stores = new Stores(client);
+    this.growing = new GrowingAnswers(client);
     this.people = new People(this.stores);
     this.social = new Social(this);
     this.pushes = new Pushes(client);
@@ -250,7 +254,8 @@ export class Chat {
     });
     client.on("view", ({ conversation, view }) => this.#rooms.get(conversation)?.draft.told(view?.draft ?? ""));
     client.on("answered", (send, answer) => {
-      if (!(answer instanceof StentorError) || this.isSignedOut.value) return;
+      if (!(answer instanceof StentorError) || this.isSignedOut.value || answer.reason === "CANCELLED") return;
+      if (changeOf(send)) return this.report(answer);
       const room = this.room(send.conversation);
       room.outcomes.keep(send, answer);
       if (GONE.includes(answer.reason ?? "")) this.#tellRemoval(room);

@@ -15,8 +15,11 @@ import {
   partnerOf,
   Relation,
   Role,
+  type Send,
   type StentorError,
   type Timeline,
+  type Upload,
+  withChanges,
 } from "@stentor/client";
 import { isCallDetail } from "../text/calls.js";
 import { RoomBots } from "./bots.js";
@@ -28,7 +31,7 @@ import { lastingNote } from "./lasting.js";
 import { follow, mirror } from "./mirror.js";
 import { Outcomes } from "./outcomes.js";
 import { Scheduled } from "./scheduled.js";
-import { isOutOfList } from "./threads.js";
+import { hasVanished } from "./threads.js";
 import { Waiting } from "./waiting.js";
 
 export { mentions } from "@stentor/client";
@@ -38,7 +41,7 @@ const PARTICIPANTS = 500;
 const OF_SHOWN = [Relation.PINNED, Relation.UNPINNED, Relation.DELETED];
 
 /** What a composer does instead of sending a plain message. An edit has a text of its own. */
-export type Task = { kind: "reply"; event: Event } | { kind: "edit"; event: Event; draft: Draft; isSaving?: boolean };
+export type Task = { kind: "reply"; event: Event } | { kind: "edit"; event: Event; draft: Draft };
 
 /** What is being written in a conversation or a thread. It stays while the user is elsewhere. */
 export interface Writing {
@@ -75,7 +78,7 @@ export class Room {
   readonly #writings = new Map<bigint, Writing>();
   /** End the subscriptions that keep its messages, its receipts and its entry loaded. */
   #holds: (() => void)[] = [];
-  readonly #hides = (event: Event): boolean => isOutOfList(event) || isCallDetail(event, !!this.partner);
+  readonly #hides = (event: Event): boolean => hasVanished(event) || isCallDetail(event, !!this.partner);
 
   constructor(
     readonly chat: Chat,
@@ -121,7 +124,7 @@ export class Room {
 
   get timeline(): Timeline {
     const { stores } = this.chat;
-    const messages = stores.messages(this.id, { hides: this.#hides });
+    const messages = stores.messages(this.id, { hides: this.#hides, withoutThreadReplies: true });
     const keep = (): void => {};
     if (!this.#holds.length)
       this.#holds = [
@@ -153,11 +156,12 @@ export class Room {
     for (const stop of this.#holds.splice(0)) stop();
   }
 
-  send(message: Message): void {
+  send(message: Message, attachments?: Upload[]): void {
     if (this.isEncrypted) this.chat.encryption.persist();
     const { client, chat, outcomes } = this;
     let isPending = false;
-    client.send(this.id, message).catch((error) => {
+    client.send(this.id, message, attachments).catch((error) => {
+      if (error.reason === "CANCELLED") return;
       // A refusal stands at its message.
       if (!isPending && !chat.isSignedOut.value)
         outcomes.add(message, { reason: error.reason, message: error.message, maybeDone: false });
@@ -165,6 +169,22 @@ export class Room {
     });
     // A send that the client does not take has rejected by then.
     queueMicrotask(() => (isPending = true));
+  }
+
+  /** Drops a refused message with its stored files. */
+  discard(send: Send): void {
+    this.outcomes.dismiss(send);
+    this.client.cancelSend(send);
+  }
+
+  /** A message with the user's queued changes. */
+  changed(event: Event): Event {
+    return withChanges(event, this.chat.stores.outgoing.changes(this.id).getSnapshot(), this.chat.user);
+  }
+
+  /** Queues a reaction or its removal. The chat reports a refusal. */
+  react(seq: bigint, reaction: string, remove: boolean): void {
+    this.chat.stores.outgoing.react({ conversation: this.id, seq, reaction, remove }).catch(() => {});
   }
 
   /** Turns the drafts into refused messages, as the user is no longer in the conversation. */

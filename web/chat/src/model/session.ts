@@ -2,7 +2,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { signal } from "@preact/signals";
-import { Client, offline, RefusalSchema, StentorError } from "@stentor/client";
+import { Client, offline, outbox, RefusalSchema, StentorError } from "@stentor/client";
 import { GATEWAY, sleep, storageKey } from "../../../shared/gateway.js";
 import { type Grant, ProviderError } from "../../../shared/oidc.js";
 import { Renewal } from "../../../shared/renewal.js";
@@ -59,6 +59,8 @@ export function openSession(token: string): Session {
     device: account.browserDevice,
     identity,
     offline: offline(),
+    outbox: outbox(),
+    skipHistory: true,
     maxBacklog: MAX_BACKLOG,
     encryption: true,
   });

@@ -20,11 +20,6 @@ export function hasVanished(event: Event): boolean {
   return isMessage(event) && event.deleted && event.vanishesMs > 0n && !event.replies;
 }
 
-/** What the main list leaves out. */
-export function isOutOfList(event: Event): boolean {
-  return isThreadOnly(event) || hasVanished(event);
-}
-
 /** What the user had not read when the conversation was opened. */
 export interface Arrival {
   read: bigint;
@@ -42,6 +37,12 @@ export function threadsOf(timeline: Timeline, arrival: Arrival, isMention: (even
     // The timeline's copy follows deletions and vanishing.
     const reply = all.has(aboutSeq) ? undefined : timeline.find(seq);
     if (reply) all.set(aboutSeq, reply.deleted || reply.hidden ? [] : [reply]);
+  }
+  // The server leaves replies out of the pages, so an earlier thread is known only by its first message.
+  const roots = timeline.events.filter(({ seq, replies }) => replies > 0 && !all.has(seq));
+  for (const { seq, repliedSeq } of roots.slice(-CHECKED)) {
+    const last = timeline.find(repliedSeq);
+    if (last && isThreadOnly(last) && !last.deleted) all.set(seq, [last]);
   }
   return [...all]
     .filter(([, replies]) => replies.length)

@@ -53,9 +53,7 @@ export function Composer({ pane }: { pane: Pane }): VNode {
       {task && (
         <div class="strip">
           <span>
-            <strong class="accent">
-              {task.kind === "reply" ? t.composer.replyingTo : task.isSaving ? t.composer.saving : t.composer.editing}
-            </strong>{" "}
+            <strong class="accent">{task.kind === "reply" ? t.composer.replyingTo : t.composer.editing}</strong>{" "}
             <bdi>{about && summary(about, room.chat.people.label)}</bdi>
           </span>
           <IconButton icon="close" label={t.core.cancel} onClick={() => (pane.task.value = undefined)} />
@@ -150,17 +148,11 @@ function submit(pane: Pane, draft: Draft): void {
     pane.scroller.toEnd();
   } else if (isSame(words, { text: text(task.event), entities: task.event.entities })) {
     pane.task.value = undefined;
-  } else if (!task.isSaving) {
-    const saving = { ...task, isSaving: true };
-    pane.task.value = saving;
-    // An edit replaces all custom fields.
-    void room.client
+  } else {
+    pane.task.value = undefined;
+    // An edit replaces all custom fields. The chat reports a refusal, and the text returns to the box.
+    room.chat.stores.outgoing
       .edit({ conversation: room.id, seq: task.event.seq, fields: task.event.fields, ...words })
-      .catch(room.chat.report)
-      .then((isSaved) => {
-        if (pane.task.value !== saving) return;
-        pane.task.value = isSaved ? undefined : task;
-        markUnsaved(pane.task, !isSaved);
-      });
+      .catch(() => (pane.task.value ??= task));
   }
 }

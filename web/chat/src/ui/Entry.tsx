@@ -81,7 +81,6 @@ export function Entry({ pane, draft, hint, onSubmit, children }: EntryProps): VN
       <textarea
         ref={box}
         rows={1}
-        readOnly={task?.kind === "edit" && task.isSaving}
         dir={draftDirection(room, typed) ?? "auto"}
         aria-label={label}
         placeholder={hint || label}

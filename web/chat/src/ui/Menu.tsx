@@ -31,8 +31,9 @@ interface Props {
 
 export function Menu({ pane }: { pane: Pane }): VNode | null {
   const menu = pane.menu.value;
-  const event = menu && pane.timeline.find(menu.seq);
-  if (!event || event.deleted) return null;
+  const found = menu && pane.timeline.find(menu.seq);
+  const event = found && pane.room.changed(found);
+  if (!menu || !event || event.deleted) return null;
   const { room } = pane;
   const onClose = (): void => {
     pane.menu.value = undefined;
@@ -124,11 +125,16 @@ function Actions({ pane, event, anchor, onClose }: Props & { anchor: Element }):
 
 function Delete({ pane: { room }, event, onClose }: Props): VNode {
   const about = { conversation: room.id, seq: event.seq };
+  const remove = async (): Promise<void> => {
+    // The chat reports a refusal.
+    room.chat.stores.outgoing.delete(about).catch(() => {});
+    onClose();
+  };
   return (
     <Dialog title={t.controls.deleteQuestion} onClose={onClose}>
       <div class="severe">
         {(event.sender === room.chat.user || room.may("deleteMessages")) && (
-          <Form action={t.controls.deleteForEverybody} onSubmit={() => room.client.delete(about).then(onClose)} />
+          <Form action={t.controls.deleteForEverybody} onSubmit={remove} />
         )}
         <Form action={t.controls.deleteForMe} onSubmit={() => room.client.deleteForMe(about).then(onClose)}>
           <p class="quiet">{t.controls.othersKeepIt}</p>

@@ -8,6 +8,7 @@ import {
   forwardedFrom,
   inThread,
   isPostReply,
+  isQueuedFile,
   isThreadOnly,
   Relation,
 } from "@stentor/client";
@@ -20,6 +21,7 @@ import { t } from "../texts/index.js";
 import { Body } from "./Body.js";
 import { BotButtons } from "./bots/Buttons.js";
 import { ThreadSummary } from "./controls/Threads.js";
+import { QueuedFiles } from "./media/Tray.js";
 import { CardLink, SenderName } from "./Person.js";
 import type { Pane } from "./pane.js";
 import { Avatar, hue, Icon } from "./parts.js";
@@ -31,9 +33,11 @@ interface MessageProps {
   quoted: Event | undefined;
   /** The message before is of the same sender. */
   continues: boolean;
+  /** An edit, a deletion or a reaction of the user waits for the server. */
+  isChanging: boolean;
 }
 
-export function Message({ pane, event, quoted, continues }: MessageProps): VNode {
+export function Message({ pane, event, quoted, continues, isChanging }: MessageProps): VNode {
   const { room } = pane;
   const { user, people } = room.chat;
   const [isOwn, name] = [event.sender === user, people.name(event.sender)];
@@ -71,7 +75,7 @@ export function Message({ pane, event, quoted, continues }: MessageProps): VNode
           {event.vanishesMs > 0n && !event.deleted && <Icon name="timer" label={t.controls.vanishesMark} />}
           {event.editedSeq > 0n && !event.deleted && `${t.controls.edited} `}
           {clock(event.timeMs)}
-          {isOwn && <Marks room={room} seq={event.seq} />}
+          {isChanging ? <Waits /> : isOwn && <Marks room={room} seq={event.seq} />}
         </small>
         <BotButtons pane={pane} event={event} />
         <Responses pane={pane} event={event} />
@@ -96,6 +100,14 @@ export function showQuoted(pane: Pane, seq: bigint): void {
   pane.show({ seq, thread: event && isThreadOnly(event) ? event.aboutSeq : undefined });
 }
 
+function Waits(): VNode {
+  return (
+    <span class="marks">
+      <Icon name="clock" label={t.controls.waiting} />
+    </span>
+  );
+}
+
 function Origin({ room, event }: { room: Room; event: Pick<Event, "fields"> }): VNode | null {
   const author = forwardedFrom(event);
   if (author === undefined && !isPostReply(event)) return null;
@@ -118,9 +130,10 @@ function Marks({ room, seq }: { room: Room; seq: bigint }): VNode {
   );
 }
 
-export function toggleReaction(room: Room, { seq, reactions }: Event, reaction: string): void {
+export function toggleReaction(room: Room, event: Event, reaction: string): void {
+  const { seq, reactions } = room.changed(event);
   const remove = reactions.some((known) => known.reaction === reaction && known.own);
-  room.client.react({ conversation: room.id, seq, reaction, remove }).catch(room.chat.report);
+  room.react(seq, reaction, remove);
 }
 
 function Responses({ pane, event }: { pane: Pane; event: Event }): VNode | null {
@@ -176,7 +189,7 @@ export function Outgoing({ room, send, refusal }: Outcome & { room: Room }): VNo
     contentType,
     entities,
     content,
-    files: send.files.map((id) => ({ id })),
+    files: send.files.filter((id) => !isQueuedFile(id)).map((id) => ({ id })),
   });
   const again = (): void => {
     room.outcomes.dismiss(send);
@@ -190,6 +203,7 @@ export function Outgoing({ room, send, refusal }: Outcome & { room: Room }): VNo
       <div class="bubble">
         <Origin room={room} event={send} />
         <Body room={room} event={event} />
+        {send.files.some(isQueuedFile) && <QueuedFiles room={room} send={send} isRefused={!!refusal} />}
         {refusal ? (
           <div class="chips">
             <span role="alert" class="problem">
@@ -198,16 +212,14 @@ export function Outgoing({ room, send, refusal }: Outcome & { room: Room }): VNo
             <button type="button" onClick={again}>
               {t.controls.sendAgain}
             </button>
-            <button type="button" onClick={() => room.outcomes.dismiss(send)}>
+            <button type="button" onClick={() => room.discard(send)}>
               {t.controls.discard}
             </button>
           </div>
         ) : (
           <small class="meta">
             {clock(send.sentAtMs)}
-            <span class="marks">
-              <Icon name="clock" label={t.controls.waiting} />
-            </span>
+            <Waits />
           </small>
         )}
       </div>

@@ -3,6 +3,7 @@
 import { type Event, isMessage, isThreadOnly, notAmong, Relation } from "@stentor/client";
 import type { VNode } from "preact";
 import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
+import { useStore } from "../model/mirror.js";
 import { callRecord } from "../text/calls.js";
 import { day, isSameDay } from "../text/time.js";
 import { sentence, summary } from "../text/words.js";
@@ -25,6 +26,7 @@ export function Messages({ pane }: { pane: Pane }): VNode {
   const box = useRef<HTMLElement>(null);
   const reading = useMemo(() => new Reading(pane), [pane]);
   useTimeline(timeline);
+  useStore(pane.room.chat.stores.outgoing.changes(pane.room.id));
   scroller.before();
   useLayoutEffect(() => scroller.attach(box.current as HTMLElement), [scroller]);
   useLayoutEffect(() => reading.attach(box.current as HTMLElement), [reading]);
@@ -132,7 +134,11 @@ function rows(pane: Pane, newAfter: bigint | undefined): VNode[] {
       before.sender === event.sender &&
       event.timeMs - before.timeMs < TOGETHER_MS;
     const quoted = event.relation === Relation.REPLY && !thread ? timeline.find(event.aboutSeq) : undefined;
-    return [...marks, <Message key={key} pane={pane} event={event} quoted={quoted} continues={continues} />];
+    const shown = room.changed(event);
+    return [
+      ...marks,
+      <Message key={key} {...{ pane, quoted, continues }} event={shown} isChanging={shown !== event} />,
+    ];
   });
 }
 

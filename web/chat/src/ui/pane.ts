@@ -61,7 +61,8 @@ export class Pane {
     this.arrival = main?.arrival ?? signal({ read: room.unread.read.peek(), mentions: [], threads: new Map() });
   }
 
-  edit(event: Event): void {
+  edit(loaded: Event): void {
+    const event = this.room.changed(loaded);
     // The changed text would stand under its author's name.
     if (forwardedFrom(event) !== undefined || !this.#mayDropEdit()) return;
     this.task.value = { kind: "edit", event, draft: editDraft(this.room, event) };

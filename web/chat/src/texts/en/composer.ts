@@ -10,7 +10,6 @@ export const composer = {
   unsentIn: (title: string): string => `This was not sent to ${title}. It stays in this browser until you discard it.`,
   replyingTo: "Replying to",
   editing: "Editing",
-  saving: "Saving…",
   discardEdit: "Discard your changes to the message that you are editing?",
   preview: "Preview",
   asTyped: "Keep as typed",

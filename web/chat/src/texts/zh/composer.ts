@@ -12,7 +12,6 @@ export const composer: Catalogue["composer"] = {
   unsentIn: (title) => `以下内容未能发送到“${title}”。在你丢弃之前，它会保留在此浏览器中。`,
   replyingTo: "回复",
   editing: "正在编辑",
-  saving: "正在保存…",
   discardEdit: "要放弃对正在编辑的消息所做的修改吗？",
   preview: "预览",
   asTyped: "保留原文",

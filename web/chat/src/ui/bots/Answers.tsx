@@ -6,6 +6,7 @@ import type { ComponentChildren, VNode } from "preact";
 import { useLayoutEffect } from "preact/hooks";
 import type { Note } from "../../model/bot-answers.js";
 import type { Chat } from "../../model/chat.js";
+import { useStore } from "../../model/mirror.js";
 import type { Room } from "../../model/room.js";
 import { clock } from "../../text/time.js";
 import { t } from "../../texts/index.js";
@@ -134,7 +135,8 @@ export function AnswerAnnouncer({ room }: { room: Room }): VNode {
 }
 
 export function Streams({ room }: { room: Room }): VNode {
-  const streams = room.bots.streams.all.value.filter(({ bot }) => room.bots.isBot(bot));
+  const growing = useStore(room.chat.growing.of(room.id));
+  const streams = room.isEncrypted ? [] : growing;
   return (
     <>
       {streams.map(({ bot, stream, text }) => (

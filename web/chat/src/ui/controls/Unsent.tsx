@@ -29,7 +29,7 @@ export function LostMessages({ chat }: { chat: Chat }): VNode | null {
     chat.lost.value = chat.lost.value.filter((other) => other !== room);
   };
   const discard = (send: Send): void => {
-    room.outcomes.dismiss(send);
+    room.discard(send);
     if (!room.outcomes.refused.length) close();
   };
   return (

@@ -1,11 +1,12 @@
 // Files that are being uploaded: in the composer's tray, and in sent messages that wait for them. Also paste and drop.
 
 import { useSignal } from "@preact/signals";
-import { FileKind } from "@stentor/client";
+import { FileKind, type Send } from "@stentor/client";
 import type { VNode } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { type Attached, mediaOf, type Tray } from "../../model/attachments.js";
 import { isMedia } from "../../model/prepare.js";
+import type { Room } from "../../model/room.js";
 import "../../styles/attach.css";
 import { fileName, fileSize } from "../../text/files.js";
 import { t } from "../../texts/index.js";
@@ -107,6 +108,36 @@ export function Parcels({ pane: { room, thread = 0n } }: { pane: Pane }): VNode 
         </article>
       ))}
     </>
+  );
+}
+
+/** The progress of a message whose files are in the SDK's outbox. */
+export function QueuedFiles({
+  room: { client },
+  send,
+  isRefused,
+}: {
+  room: Room;
+  send: Send;
+  isRefused: boolean;
+}): VNode {
+  const progress = useSignal(0);
+  useLayoutEffect(
+    () =>
+      client.on("uploading", (file, bytes, total) => {
+        if (send.files.includes(file))
+          progress.value = (send.files.indexOf(file) + bytes / (total || 1)) / send.files.length;
+      }),
+    [client, send, progress],
+  );
+  return (
+    <div class="upload">
+      <span class="lines">
+        <span>{t.core.files(send.files.length)}</span>
+        {!isRefused && <progress value={progress.value} aria-label={t.media.waitsForUploads} />}
+      </span>
+      {!isRefused && <IconButton icon="close" label={t.controls.discard} onClick={() => client.cancelSend(send)} />}
+    </div>
   );
 }
 

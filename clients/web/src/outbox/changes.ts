@@ -1,0 +1,36 @@
+// Edits, deletions and reactions as pending sends. So they share the store, the order and the tabs of other sends.
+
+import { fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
+import { checked } from "../calls.js";
+import type { Message } from "../core.js";
+import { Messages } from "../gen/stentor/v1/api_pb.js";
+import type { DeleteRequest, EditRequest, ReactRequest, Send } from "../gen/stentor/v1/client_pb.js";
+import type { EventKind } from "../gen/stentor/v1/event_pb.js";
+
+export type Change =
+  | { type: "edit"; request: EditRequest }
+  | { type: "delete"; request: DeleteRequest }
+  | { type: "react"; request: ReactRequest };
+
+export type ChangeFields<Type extends Change["type"]> = MessageInitShape<(typeof Messages.method)[Type]["input"]>;
+
+/** No event has this kind. If a client without the outbox finds such a send in the store, the server refuses it. */
+const KIND = 255 as EventKind;
+
+/** The message that stands for a change. Throws for malformed fields. */
+export function messageOfChange<Type extends Change["type"]>(type: Type, fields: ChangeFields<Type>): Message {
+  const { input } = Messages.method[type];
+  const request = checked(input, fields);
+  return { kind: KIND, contentType: `queued/${type}`, clientId: request.clientId, body: toBinary(input, request) };
+}
+
+/** The change that a pending send stands for; undefined for a message. */
+export function changeOf({ kind, contentType, body, clientId }: Send): Change | undefined {
+  const type = (["edit", "delete", "react"] as const).find((type) => contentType === `queued/${type}`);
+  if (kind !== KIND || !type) return undefined;
+  try {
+    return { type, request: { ...fromBinary(Messages.method[type].input, body), clientId } } as Change;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,150 @@
+// Edits, deletions, reactions and uploads that wait for a connection, in order with texts.
+
+import { expect } from "@playwright/test";
+import * as sdk from "../../clients/web/src/node.js";
+import { Tab } from "./support/chat.js";
+import { setPolicy, test } from "./support/encrypted.js";
+import { pick, plain } from "./support/media.js";
+import { Wire } from "./support/wire.js";
+
+const { GROUP } = sdk.ConversationKind;
+
+/** The events after a seq, in words. */
+async function log(client: sdk.Client, conversation: string, afterSeq: bigint): Promise<string[]> {
+  const { events } = await client.history({ conversation, afterSeq });
+  return events
+    .filter(({ relation, hidden }) => relation !== sdk.Relation.COMMIT && !hidden)
+    .map((event) =>
+      event.aboutSeq ? sdk.Relation[event.relation] : `${sdk.text(event)}${"+file".repeat(event.files.length)}`,
+    );
+}
+
+for (const encrypted of [false, true]) {
+  test(`changes survive a restart, and keep their order with texts and uploads${encrypted ? ", encrypted" : ""}`, async ({
+    cluster,
+  }) => {
+    if (encrypted) await setPolicy(cluster, "allow");
+    const [wire, conversation, store] = [await Wire.open(cluster), `queue-${encrypted}`, new sdk.MemoryStore()];
+    const encryption = encrypted && { store: new sdk.MemoryRowStore() };
+    const options = {
+      url: wire.url,
+      token: await cluster.token("quin", `d-${encrypted}`),
+      store,
+      encryption,
+    };
+    let client = new sdk.Client({ ...options, outbox: sdk.outbox() });
+    await client.create({ conversation, kind: GROUP, encrypted });
+    const [doomed, { seq }] = [await client.send(conversation, "doomed"), await client.send(conversation, "tpyo")];
+    const stores = new sdk.Stores(client);
+    const messages = stores.messages(conversation, { messagesOnly: true });
+    messages.subscribe(() => {});
+    const shown = () => messages.getSnapshot().events.map((event) => [sdk.text(event), event.reactions.length]);
+    await expect.poll(shown).toEqual([
+      ["doomed", 0],
+      ["tpyo", 0],
+    ]);
+    wire.cut(true);
+    await expect.poll(() => client.status.state).not.toBe("online");
+    const results = Promise.allSettled([
+      client.send(conversation, "one"),
+      stores.outgoing.edit({ conversation, seq, text: "typo" }),
+      stores.outgoing.react({ conversation, seq: 999n, reaction: "👎" }),
+      client.send(conversation, "cancelled"),
+      client.send(conversation, "two"),
+      stores.outgoing.react({ conversation, seq, reaction: "👍" }),
+      stores.outgoing.delete({ conversation, seq: doomed.seq }),
+    ]);
+    client.cancelSend(client.pending[3] as sdk.Send);
+    await expect.poll(() => messages.getSnapshot().outgoing.map(({ send }) => send.text)).toEqual(["one", "two"]);
+    expect(shown()).toEqual([
+      ["", 0],
+      ["typo", 1],
+    ]);
+    await client.close();
+    expect((await results)[3]).toMatchObject({ reason: { reason: "CANCELLED" } });
+
+    client = new sdk.Client({ ...options, outbox: sdk.outbox() });
+    const refusals: string[] = [];
+    client.on(
+      "answered",
+      (send, answer) => "reason" in answer && refusals.push(`${sdk.changeOf(send)?.type} ${answer.reason}`),
+    );
+    const upload = client.send(conversation, "three", [{ content: new Blob(["attached"]), name: "a.txt" }]);
+    const last = client.send(conversation, "four");
+    wire.cut(false);
+    await last;
+    // An encrypted reaction is an event of another relation.
+    const reaction = encrypted ? expect.any(String) : "REACTION_ADDED";
+    expect(await log(client, conversation, seq)).toEqual([
+      "one",
+      "EDIT",
+      "two",
+      reaction,
+      "DELETED",
+      "three+file",
+      "four",
+    ]);
+    expect(refusals).toEqual(["react UNKNOWN_EVENT"]);
+    const [sent] = (await client.history({ conversation, seqs: [(await upload).seq] })).events;
+    expect(await (await sdk.downloadFile(client, conversation, sent?.files[0]?.id ?? "")).text()).toBe("attached");
+    await client.close();
+  });
+}
+
+test("a client without the outbox does not post a stored change as a message", async ({ cluster }) => {
+  await setPolicy(cluster, "allow");
+  const encryption = { store: new sdk.MemoryRowStore() };
+  const options = { url: cluster.url(), token: await cluster.token("rex"), store: new sdk.MemoryStore(), encryption };
+  for (const encrypted of [false, true]) {
+    const [first, conversation] = [new sdk.Client({ ...options, outbox: sdk.outbox() }), `downgrade-${encrypted}`];
+    await first.create({ conversation, kind: GROUP, encrypted });
+    const { seq } = await first.send(conversation, "first");
+    first.setPaused(true);
+    new sdk.Stores(first).outgoing.edit({ conversation, seq, text: "lost" }).catch(() => {});
+    await first.close();
+    const [second, answers] = [new sdk.Client(options), [] as unknown[]];
+    second.on("answered", (_, answer) => answers.push("reason" in answer && answer.reason));
+    await expect(new sdk.Stores(second).outgoing.delete({ conversation, seq })).rejects.toThrow(/outbox/);
+    await second.send(conversation, "second");
+    expect([await log(second, conversation, seq), answers]).toEqual([["second"], ["BAD_KIND", false]]);
+    await second.close();
+  }
+});
+
+test("the chat queues an edit, a reaction, a file and a deletion offline, and sends them after a reload", async ({
+  cluster,
+  device,
+  newBrowser,
+}) => {
+  const [wire, pia, conversation] = [await Wire.open(cluster), await device("pia", { encryption: false }), "cabin"];
+  await pia.create({ conversation, kind: GROUP, participants: ["oli"] });
+  const tab = await Tab.open(await newBrowser(), `${wire.url}/chat/#token=${await cluster.token("oli")}`);
+  await tab.page.addInitScript("delete window.WebTransport");
+  for (const words of ["tpyo", "doomed"]) await tab.say(words);
+  await expect(tab.page.getByRole("img", { name: /^(Sent|Delivered)$/ })).toHaveCount(2);
+  const { head } = await pia.show({ conversation });
+  await tab.page.context().setOffline(true);
+  wire.cut(true);
+  await expect(tab.connection).toContainText("offline");
+  await tab.act("tpyo", "Edit");
+  await tab.say("typo");
+  await tab.act("typo", "👍");
+  await pick(tab, plain("list.txt", "wood, tea"));
+  await tab.say("the list");
+  await expect(tab.message("the list").getByRole("button", { name: "Discard" })).toBeVisible();
+  await tab.say("after the list");
+  await tab.act("doomed", "Delete");
+  await tab.button("Delete for everybody").click();
+  await expect(tab.message("typo")).toContainText("👍 1");
+  await expect(tab.page.getByRole("img", { name: "Waiting to be sent" })).toHaveCount(4);
+
+  const context = tab.page.context();
+  await tab.page.close();
+  await context.setOffline(false);
+  wire.cut(false);
+  const next = await Tab.open(context, `${wire.url}/chat/`);
+  await expect
+    .poll(() => log(pia, conversation, head))
+    .toEqual(["EDIT", "REACTION_ADDED", "the list+file", "after the list", "DELETED"]);
+  await expect(next.message("the list").getByRole("link")).toHaveText(/list.txt/);
+});
