@@ -550,7 +550,8 @@ func (s UsersService) WatchProfiles(ctx context.Context, request *stentorv1.Watc
 
 // RenewToken calls Users/RenewToken. Replaces the token of a device's connection, so that the session outlives the old
 // one. Needs that connection (MALFORMED). Refused as a Hello with this token would be, and with PERMISSION_DENIED if it
-// has another app, user, device, kind of device or other rights. The session then continues with its old token.
+// has another app, user, device, kind of device or other rights, or lacks `iat` under `Policy.devices_per_kind`. The
+// session then continues with its old token. Guests reconnect.
 func (s UsersService) RenewToken(ctx context.Context, request *stentorv1.RenewTokenRequest) (*stentorv1.RenewTokenResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Users/RenewToken", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.RenewTokenResponse))
 }

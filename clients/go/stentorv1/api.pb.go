@@ -12818,7 +12818,7 @@ func (x *WatchProfilesResponse) GetPartial() bool {
 }
 
 // Refused as a Hello with this token would be, and with PERMISSION_DENIED if it has another app, user, device, kind of device
-// or other rights. The session then continues with its old token.
+// or other rights, or lacks `iat` under `Policy.devices_per_kind`. The session then continues with its old token. Guests reconnect.
 type RenewTokenRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
@@ -26616,7 +26616,7 @@ type AppendTextRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
 	Stream        string                 `protobuf:"bytes,2,opt,name=stream,proto3" json:"stream,omitempty"`  // as in StreamTextRequest
-	Offset        uint32                 `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"` // the bytes of UTF-8 before this part
+	Offset        uint32                 `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"` // the bytes of UTF-8 before this part; not inside a character (MALFORMED)
 	Text          string                 `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -26682,8 +26682,8 @@ func (x *AppendTextRequest) GetText() string {
 
 type AppendTextResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The bytes that the leader holds. A part is added only if this was its offset. If it is below the part's end, as after an
-	// election, continue from here.
+	// The bytes that the leader holds. A part replaces what follows its offset, and is dropped if it would leave a gap. If this
+	// is below the part's end, as after an election, continue from here.
 	Length        uint32 `protobuf:"varint,1,opt,name=length,proto3" json:"length,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -26731,7 +26731,7 @@ type GetTextRequest struct {
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
 	User          string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"` // the bot
 	Stream        string                 `protobuf:"bytes,3,opt,name=stream,proto3" json:"stream,omitempty"`
-	Offset        uint32                 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"` // the bytes that the caller has; must be at the start of a character (MALFORMED)
+	Offset        uint32                 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"` // the bytes that the caller has; inside a character, the text starts with the next one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -26796,7 +26796,7 @@ func (x *GetTextRequest) GetOffset() uint32 {
 
 type GetTextResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Text          string                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`      // at most 32,000 bytes from `offset` on; empty if the answer is unknown or has expired
+	Text          string                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`      // at most 32,000 bytes from `offset` on; empty if the answer has expired, or began before the caller joined
 	Length        uint32                 `protobuf:"varint,2,opt,name=length,proto3" json:"length,omitempty"` // of the whole answer so far; read again while it is beyond the end of `text`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

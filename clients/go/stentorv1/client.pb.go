@@ -2288,9 +2288,10 @@ type HistoryRequest struct {
 	MessagesOnly bool     `protobuf:"varint,170,opt,name=messages_only,json=messagesOnly,proto3" json:"messages_only,omitempty"` // leave out other events and hidden ranges; a page can be empty although `more` is set
 	AroundMs     *uint64  `protobuf:"varint,171,opt,name=around_ms,json=aroundMs,proto3,oneof" json:"around_ms,omitempty"`       // return `limit` items (0: 100), half of them from this time on
 	Seqs         []uint64 `protobuf:"varint,172,rep,packed,name=seqs,proto3" json:"seqs,omitempty"`                              // return these events, at most 100; those that are not visible are left out
-	// `limit` counts only messages and actions. Events that only change an earlier message (reactions, edits, deletions, pins,
-	// votes and cards) become hidden ranges, since that message and `related` have their effect. Other events stay, up to
-	// `limit` more. Cannot be combined with `thread`, `messages_only`, `around_ms` or `seqs` (MALFORMED).
+	// `limit` counts only messages and actions. Events that only change an earlier message (reactions, edits, deletions, pins
+	// and votes) become hidden ranges (NOT_FOR_YOU), since that message and `related` have their effect. Other events stay,
+	// up to `limit` more, so a page can lack messages although `more` is set.
+	// Cannot be combined with `thread`, `messages_only`, `around_ms` or `seqs` (MALFORMED).
 	// A broker of 0.3.0 ignores this and the next field, and returns an ordinary page.
 	Folded bool `protobuf:"varint,730,opt,name=folded,proto3" json:"folded,omitempty"`
 	// With `folded` or `messages_only` (MALFORMED): replies that stay in their thread are treated as such events too.

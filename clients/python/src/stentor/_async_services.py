@@ -496,7 +496,8 @@ class AsyncUsers:
     async def renew_token(self, request: v1.RenewTokenRequest | None = None, *, timeout: float | None = None) -> v1.RenewTokenResponse:
         """Replaces the token of a device's connection, so that the session outlives the old one. Needs that connection
         (MALFORMED). Refused as a Hello with this token would be, and with PERMISSION_DENIED if it has another app,
-        user, device, kind of device or other rights. The session then continues with its old token."""
+        user, device, kind of device or other rights, or lacks `iat` under `Policy.devices_per_kind`. The session
+        then continues with its old token. Guests reconnect."""
         return await self._client._call(Method("/stentor.v1.Users/RenewToken", v1.RETRY_IDEMPOTENT, v1.RenewTokenRequest, v1.RenewTokenResponse), request, timeout)
 
     async def search(self, request: v1.SearchUsersRequest | None = None, *, timeout: float | None = None) -> v1.SearchUsersResponse:
