@@ -25,7 +25,7 @@ async def generate(question: str) -> AsyncIterator[str]:
 
 
 async def answer(bot: AsyncClient, update: v1.BotUpdate) -> None:
-    # With the update's number as the client id, a restart does not send a second message.
+    # With the update's number as the client id, a restart continues the same stream and sends no second message.
     message = v1.Send(conversation=update.conversation, client_id=f"update-{update.number}")
     try:
         # Readers see the text grow. The end of the block sends all of it as one message.
@@ -33,8 +33,9 @@ async def answer(bot: AsyncClient, update: v1.BotUpdate) -> None:
             async for token in generate(update.event.text):
                 writer.write(token)
     except StentorError as error:
-        # For example, the bot has been removed from the conversation.
-        print(f"update {update.number}: {error}", file=sys.stderr)
+        # CLIENT_ID_REUSED: the update was answered before a restart, in other words.
+        if error.reason != "CLIENT_ID_REUSED":
+            print(f"update {update.number}: {error}", file=sys.stderr)
 
 
 async def main() -> None:

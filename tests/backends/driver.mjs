@@ -106,10 +106,16 @@ const operations = {
     }),
 };
 
+const run = async (command) => (operations[command.op] ?? unary)(command);
+
+function inBackground(command) {
+  run(command).catch(String).then((item) => say({ item }));
+}
+
 for await (const line of createInterface({ input: process.stdin })) {
   const command = JSON.parse(line);
   try {
-    say({ result: (await (operations[command.op] ?? unary)(command)) ?? null });
+    say({ result: (await (command.background ? inBackground : run)(command)) ?? null });
   } catch (error) {
     const { message, retryable, maybeDone: unknown, clientId, firstTryMs, retryAfterMs } = error;
     const reason = error instanceof StentorError ? error.reason : message;

@@ -19,7 +19,7 @@ from google.protobuf.json_format import MessageToDict, ParseDict
 from stentor import v1
 
 IS_ASYNC = sys.argv[1:] == ["asyncio"]
-backends, writers = {}, []
+backends, writers, tasks = {}, [], []
 
 
 def say(**line):
@@ -205,6 +205,21 @@ async def verify_all(command):
     return [{**vars(event), "entry": as_json(event.entry)} for event in events]
 
 
+def in_background(operation, command):
+    async def run():
+        try:
+            say(item=await operation(command))
+        except stentor.StentorError as error:
+            say(item=str(error))
+
+    # Threads would each make a backend.
+    client_of(command)
+    if IS_ASYNC:
+        tasks.append(asyncio.create_task(run()))
+    else:
+        threading.Thread(target=asyncio.run, args=[run()], daemon=True).start()
+
+
 async def main():
     named = sign, verify, subscribe, presence, feed, upload, download, answer, write, end, burst
     operations = {"verifyAll": verify_all, **{function.__name__: function for function in named}}
@@ -212,7 +227,8 @@ async def main():
     while line := await asyncio.to_thread(sys.stdin.readline) if IS_ASYNC else sys.stdin.readline():
         command = json.loads(line)
         try:
-            say(result=await operations.get(command["op"], unary)(command))
+            operation = operations.get(command["op"], unary)
+            say(result=in_background(operation, command) if "background" in command else await operation(command))
         except stentor.StentorError as error:
             key = {"clientId": error.client_id, "firstTryMs": error.first_try_ms}
             state = {"unknown": error.outcome_unknown, "retryAfterMs": error.retry_after * 1000}

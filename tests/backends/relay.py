@@ -10,6 +10,7 @@ class Relay:
     """Passes TCP connections to a gateway. While `is_mute`, requests arrive and responses do not.
 
     `connections` counts those that it has passed. After `cut_after` bytes in one direction, it ends a connection.
+    While `is_stalling`, new connections go into `stalled`, and are never served.
     """
 
     def __init__(self, address):
@@ -18,7 +19,8 @@ class Relay:
         self._listener = socket.create_server(("127.0.0.1", 0), backlog=1024)
         self._sockets = []
         self.url = f"https://127.0.0.1:{self._listener.getsockname()[1]}"
-        self.is_mute = self.is_down = False
+        self.is_mute = self.is_down = self.is_stalling = False
+        self.stalled = []
         self.connections, self.cut_after = 0, math.inf
         threading.Thread(target=self._accept, daemon=True).start()
 
@@ -28,6 +30,10 @@ class Relay:
                 near = self._listener.accept()[0]
                 if self.is_down:
                     near.close()
+                    continue
+                if self.is_stalling:
+                    self.stalled.append(near)
+                    self._sockets.append(near)
                     continue
                 far = socket.create_connection(self._gateway)
                 self._sockets += [near, far]

@@ -1,6 +1,7 @@
 """Streamed answers of bots."""
 
 import base64
+import hashlib
 import time
 
 import pytest
@@ -66,6 +67,24 @@ def test_an_answer_grows_in_few_parts_and_ends_as_a_message(sdk, closing):
     with pytest.raises(Failure, match="CLOSED"):
         answer.run("write", text="late")
     assert answer.writer.recovered == []
+
+
+def test_a_restarted_answer_replaces_its_parts_and_is_sent_once(sdk, closing):
+    answer = Answer(sdk, closing)
+    request = {"conversation": answer.group, "clientId": "update-1"}
+    stream = hashlib.sha256(b"update-1").hexdigest()[:32]
+    for text in "a first, longer try", TEXT:
+        answer.run("answer", request=request)
+        answer.run("write", text=text)
+        until(lambda text=text: answer.held(stream) == text)
+    first = answer.run("end")
+    answer.run("answer", request={**request, "text": TEXT})
+    again = answer.run("end")
+    assert (again["seq"], again["repeat"]) == (first["seq"], True)
+    answer.run("answer", request={**request, "text": "other words"})
+    with pytest.raises(Failure, match="CLIENT_ID_REUSED"):
+        answer.run("end")
+    assert sdk.texts(answer.group) == [TEXT]
 
 
 def test_an_answer_whose_parts_are_refused_still_ends(sdk, closing):

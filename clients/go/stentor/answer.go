@@ -3,6 +3,8 @@ package stentor
 import (
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
 	"strings"
 	"sync"
 	"time"
@@ -41,15 +43,18 @@ type AnswerWriter struct {
 // StreamAnswer begins an answer that readers see while it grows. The message that ends it has the fields of message.
 // Cancel ctx to abandon the answer.
 func (c *Client) StreamAnswer(ctx context.Context, message *stentorv1.Send) *AnswerWriter {
-	w := &AnswerWriter{ctx: ctx, client: c, message: copyOf(message), stream: rand.Text(), text: []byte(message.GetText())}
+	w := &AnswerWriter{ctx: ctx, client: c, message: copyOf(message), text: []byte(message.GetText())}
 	w.ended, w.end = context.WithCancel(context.Background())
 	if w.message.Fields == nil {
 		w.message.Fields = map[string]string{}
 	}
-	w.message.Fields["stentor.stream"] = w.stream
 	if w.message.ClientId == "" {
-		w.message.ClientId = w.stream // so that End can be repeated
+		w.message.ClientId = rand.Text() // so that End can be repeated
 	}
+	// A restarted answer must be the same request. Its first part, at offset 0, replaces the earlier text.
+	digest := sha256.Sum256([]byte(w.message.ClientId))
+	w.stream = hex.EncodeToString(digest[:16])
+	w.message.Fields["stentor.stream"] = w.stream
 	return w
 }
 

@@ -7,7 +7,6 @@ import (
 	"regexp"
 	"strings"
 	"sync/atomic"
-	"time"
 )
 
 // Attempt is one HTTP request of a call, a stream or a file transfer, as [Config.OnAttempt] gets it.
@@ -46,25 +45,3 @@ func (b *Backend) attempt(ctx context.Context, method string, gateway int32, tok
 }
 
 func isUnprintable(r rune) bool { return r < ' ' || r > '~' }
-
-// acquire waits for a slot. After true, the caller must call release.
-func (b *Backend) acquire(ctx context.Context, deadline time.Time) bool {
-	select {
-	case b.slots <- struct{}{}:
-		return true
-	default:
-	}
-	select {
-	case b.slots <- struct{}{}:
-		// An attempt without time would only blame the gateway.
-		if time.Now().Before(deadline) {
-			return true
-		}
-		b.release()
-	case <-ctx.Done():
-	case <-time.After(time.Until(deadline)):
-	}
-	return false
-}
-
-func (b *Backend) release() { <-b.slots }

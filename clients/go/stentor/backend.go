@@ -29,8 +29,8 @@ type Config struct {
 	TokenLifetime time.Duration
 	// Transport replaces the SDK's own, for example to add tracing. CA must then be empty.
 	Transport http.RoundTripper
-	// MaxConcurrentCalls makes further calls wait for their turn, within their timeout. Streams and long polls do not
-	// count. The default is 100.
+	// MaxConcurrentCalls makes further calls wait for their turn, within their timeout. The default is 100. Sends as
+	// users, sends with other tokens and file transfers each count apart. Streams and long polls do not count.
 	MaxConcurrentCalls int
 	// OnAttempt runs before each attempt, with the context of its call, and can add headers. It may return a function
 	// that runs after the attempt, with its error or nil.
@@ -41,7 +41,7 @@ type Config struct {
 type Backend struct {
 	config  Config
 	http    *http.Client
-	slots   chan struct{} // has an element for each attempt in flight
+	pools   pools
 	current atomic.Int32  // the gateway that gets the next attempt
 	budgets []retryBudget // by gateway, so that a silent one does not delay the retries at another
 }
@@ -75,8 +75,7 @@ func New(config Config) (*Backend, error) {
 	}
 	noRedirects := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	client := &http.Client{Transport: transport, CheckRedirect: noRedirects}
-	slots := make(chan struct{}, config.MaxConcurrentCalls)
-	return &Backend{config: config, http: client, slots: slots, budgets: make([]retryBudget, len(gateways))}, nil
+	return &Backend{config: config, http: client, pools: newPools(config.MaxConcurrentCalls), budgets: make([]retryBudget, len(gateways))}, nil
 }
 
 func transportOf(config Config) (http.RoundTripper, error) {
@@ -109,7 +108,8 @@ func (b *Backend) Close() { b.http.CloseIdleConnections() }
 // Client calls the API with one identity. Each service is a field, as in client.Messages.Send.
 type Client struct {
 	Services
-	backend *Backend
+	backend   *Backend
+	sendSlots slots // those of this identity's sends and edits
 	// renew is true after the server has refused the last token as expired or revoked.
 	token func(ctx context.Context, renew bool) (string, error)
 }
@@ -127,12 +127,12 @@ func (b *Backend) AsAdmin(user string) *Client { return b.signing(Claims{User: u
 
 // WithToken returns a client with a token from elsewhere, such as a bot's or a feed group's.
 func (b *Backend) WithToken(token string) *Client {
-	return b.client(func(context.Context, bool) (string, error) { return token, nil })
+	return b.client(b.pools.tokenSends, func(context.Context, bool) (string, error) { return token, nil })
 }
 
 // WithTokenFunc returns a client that calls token for each attempt.
 func (b *Backend) WithTokenFunc(token func(context.Context) (string, error)) *Client {
-	return b.client(func(ctx context.Context, _ bool) (string, error) {
+	return b.client(b.pools.tokenSends, func(ctx context.Context, _ bool) (string, error) {
 		value, err := token(ctx)
 		if err != nil {
 			return "", &Error{Reason: "TOKEN_UNAVAILABLE", Message: err.Error(), Retryable: true, cause: err}
@@ -148,7 +148,11 @@ func (b *Backend) signing(claims Claims) *Client {
 		renewAt time.Time
 	)
 	claims.Lifetime = b.config.TokenLifetime
-	return b.client(func(_ context.Context, renew bool) (string, error) {
+	sendSlots := b.pools.userSends
+	if claims.Admin {
+		sendSlots = b.pools.calls
+	}
+	return b.client(sendSlots, func(_ context.Context, renew bool) (string, error) {
 		if b.config.Signer == nil {
 			return "", malformed("acting as a user or an admin needs a Signer")
 		}
@@ -165,8 +169,8 @@ func (b *Backend) signing(claims Claims) *Client {
 	})
 }
 
-func (b *Backend) client(token func(context.Context, bool) (string, error)) *Client {
-	client := &Client{backend: b, token: token}
+func (b *Backend) client(sendSlots slots, token func(context.Context, bool) (string, error)) *Client {
+	client := &Client{backend: b, sendSlots: sendSlots, token: token}
 	client.Services = servicesOf(client)
 	return client
 }

@@ -153,7 +153,7 @@ type fileResponse struct {
 
 func (c *Client) transfer(ctx context.Context, verb, path string, header map[string]string, body []byte) (fileResponse, *Error) {
 	var response fileResponse
-	policy := policy{method: verb + " /files", class: stentorv1.Retry_RETRY_IDEMPOTENT}
+	policy := policy{method: verb + " /files", class: stentorv1.Retry_RETRY_IDEMPOTENT, slots: c.backend.pools.transfers}
 	switch verb {
 	case http.MethodGet:
 		policy.class = stentorv1.Retry_RETRY_READ

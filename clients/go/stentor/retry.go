@@ -103,7 +103,7 @@ func (c *Client) call(ctx context.Context, path string, class stentorv1.Retry, r
 		}
 	}
 	policy := policy{
-		method: path, class: class, wait: time.Duration(get[uint32](message, "wait_ms")) * time.Millisecond,
+		method: path, class: class, slots: c.slotsOf(path), wait: time.Duration(get[uint32](message, "wait_ms")) * time.Millisecond,
 		refusedItem: func() *Error { return retryableItem(response) },
 		onDoubt:     func() { set(message, "allow_missing", true) },
 	}
@@ -128,6 +128,7 @@ func (c *Client) call(ctx context.Context, path string, class stentorv1.Retry, r
 type policy struct {
 	method      string
 	class       stentorv1.Retry
+	slots       slots
 	wait        time.Duration // how long the request asks the server to wait
 	refusedItem func() *Error // the retryable refusal within a response
 	onDoubt     func()        // runs before a retry if an attempt may have taken effect
@@ -148,7 +149,7 @@ func (c *Client) retry(ctx context.Context, p policy, send func(context.Context,
 		token, failure := failures.token(ctx, limit())
 		if failure == nil {
 			// Long polls would keep the slots from other calls.
-			if p.wait == 0 && !b.acquire(ctx, deadline) {
+			if p.wait == 0 && !p.slots.acquire(ctx, deadline) {
 				failure = orCancelled(ctx, &Error{Reason: "UNAVAILABLE", Message: "the call has waited for earlier ones until its timeout", Retryable: true, cause: context.DeadlineExceeded})
 				failure.OutcomeUnknown = isUnknown
 				return failure
@@ -156,7 +157,7 @@ func (c *Client) retry(ctx context.Context, p policy, send func(context.Context,
 			gateway, began = b.current.Load(), time.Now()
 			failure = func() *Error {
 				if p.wait == 0 {
-					defer b.release()
+					defer p.slots.release()
 				}
 				ctx, cancel := context.WithTimeout(ctx, limit())
 				defer cancel()

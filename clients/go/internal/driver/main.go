@@ -48,6 +48,7 @@ type command struct {
 	Conversation, ID, Path, Text string
 	File                         stentor.UploadOptions
 	Count                        int
+	Background                   bool
 }
 
 var backends = map[string]*stentor.Backend{}
@@ -84,6 +85,20 @@ func run(ctx context.Context, c command) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !c.Background {
+		return runAs(ctx, client, c)
+	}
+	go func() {
+		item, err := runAs(ctx, client, c)
+		if err != nil {
+			item = err.Error()
+		}
+		say(object{"item": item})
+	}()
+	return nil, nil
+}
+
+func runAs(ctx context.Context, client *stentor.Client, c command) (any, error) {
 	switch c.Op {
 	case "subscribe":
 		return subscribe(ctx, client, c)

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import contextvars
+import hashlib
 import threading
 import uuid
 from concurrent.futures import Future
@@ -29,12 +30,13 @@ class _Answer:
         self.sent = 0
         self.is_open = True
         self._is_refused = False
-        self._stream = uuid.uuid4().hex
         self._message = v1.Send()
         self._message.CopyFrom(message)
-        self._message.fields["stentor.stream"] = self._stream
         # So that `end` can be repeated.
-        self._message.client_id = message.client_id or self._stream
+        self._message.client_id = message.client_id or uuid.uuid4().hex
+        # A restarted answer must be the same request. Its first part, at offset 0, replaces the earlier text.
+        self._stream = hashlib.sha256(self._message.client_id.encode()).hexdigest()[:32]
+        self._message.fields["stentor.stream"] = self._stream
         self._text = bytearray(message.text.encode())
         self._on_error = on_error
 

@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import inspect
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from typing import IO, Any, Generic, Self, TypeVar
 
 import grpc
@@ -15,6 +16,7 @@ from ._async_services import AsyncServices
 from ._attempt import AttemptHook, Headers, traced
 from ._errors import StentorError, token_unavailable
 from ._files import Download, FileRequest, FileResponse, Kind, Upload
+from ._pools import Pool, pool_of, pool_sizes
 from ._positions import (
     ACK_TIMEOUT_S,
     LAST_ACK_TIMEOUT_S,
@@ -38,12 +40,18 @@ from ._retry import (
     Request,
     Response,
     Retries,
-    checked_slots,
 )
 from ._runtime import forked, has_lost_poller, open_async_channels
 from ._signer import ShortTokens, Signer
 
 _Result = TypeVar("_Result")
+
+
+class _LoopState:
+    def __init__(self, sizes: dict[Pool, int]) -> None:
+        self.slots = {pool: asyncio.Semaphore(size) for pool, size in sizes.items()}
+        # Transfers would fill the default executor, which the application and its token function need.
+        self.transfer_threads = ThreadPoolExecutor(sizes["transfers"], "stentor-transfer")
 
 
 class AsyncBackend:
@@ -64,25 +72,29 @@ class AsyncBackend:
         self._ca = ca.encode() if isinstance(ca, str) else ca
         self._signer, self._timeout, self._token_lifetime = signer, timeout, token_lifetime
         self._channels: dict[tuple[asyncio.AbstractEventLoop, Gateway], grpc.aio.Channel] = {}
-        self._slots: dict[asyncio.AbstractEventLoop, asyncio.Semaphore] = {}
-        self._max_calls, self._on_attempt = checked_slots(max_concurrent_calls), on_attempt
+        self._loops: dict[asyncio.AbstractEventLoop, _LoopState] = {}
+        self._pool_sizes, self._on_attempt = pool_sizes(max_concurrent_calls), on_attempt
         self._is_closed = False
 
     def as_user(self, user: str, device: str = "") -> "AsyncClient":
         """A client with the rights and rates of this user. Only send numbers and device settings need a `device`."""
-        return AsyncClient(self, ShortTokens(self._signer, self._token_lifetime, user, device, admin=False))
+        return AsyncClient(
+            self, ShortTokens(self._signer, self._token_lifetime, user, device, admin=False), "user_sends"
+        )
 
     def as_admin(self, user: str) -> "AsyncClient":
         """A client with an admin token. `user` is its name in events and in the audit log."""
-        return AsyncClient(self, ShortTokens(self._signer, self._token_lifetime, user, "", admin=True))
+        return AsyncClient(self, ShortTokens(self._signer, self._token_lifetime, user, "", admin=True), "calls")
 
     def with_token(self, token: str | Callable[[], str | Awaitable[str]]) -> "AsyncClient":
         """A client with a token from elsewhere, such as a feed group's. A function is called for each attempt."""
-        return AsyncClient(self, lambda _renew: token if isinstance(token, str) else token())
+        return AsyncClient(self, lambda _renew: token if isinstance(token, str) else token(), "token_sends")
 
     async def close(self) -> None:
         """Ends the connections, and cancels the calls in progress. Later ones fail with `CLOSED`."""
         self._is_closed = True
+        # Their threads end once nothing refers to the executors.
+        self._loops.clear()
         while self._channels and not has_lost_poller():
             channel = self._channels.popitem()[1]
             await channel.close(None)
@@ -116,15 +128,17 @@ class AsyncBackend:
             open_async_channels.add(self._channels[key])
         return self._channels[key]
 
+    def _loop_state(self) -> _LoopState:
+        if (state := self._loops.get(loop := asyncio.get_running_loop())) is None:
+            for other in self._loops.copy():
+                if other.is_closed():
+                    self._loops.pop(other, None)
+            state = self._loops[loop] = _LoopState(self._pool_sizes)
+        return state
+
     @contextlib.asynccontextmanager
-    async def _slot(self, retries: Retries) -> AsyncIterator[None]:
-        if (loop := asyncio.get_running_loop()) not in self._slots:
-            self._slots = {other: slots for other, slots in self._slots.copy().items() if not other.is_closed()}
-        slots = (
-            self._slots.setdefault(loop, asyncio.Semaphore(self._max_calls))
-            if retries.needs_slot
-            else asyncio.Semaphore()
-        )
+    async def _slot(self, retries: Retries, pool: Pool) -> AsyncIterator[None]:
+        slots = self._loop_state().slots[pool] if retries.needs_slot else asyncio.Semaphore()
         try:
             async with asyncio.timeout(retries.left()):
                 await slots.acquire()
@@ -142,8 +156,8 @@ class AsyncBackend:
 class AsyncClient(AsyncServices):
     """`Client` for asyncio. A call whose task is cancelled may still take effect."""
 
-    def __init__(self, backend: AsyncBackend, token: Callable[[bool], str | Awaitable[str]]) -> None:
-        self._backend, self._token = backend, token
+    def __init__(self, backend: AsyncBackend, token: Callable[[bool], str | Awaitable[str]], send_pool: Pool) -> None:
+        self._backend, self._token, self._send_pool = backend, token, send_pool
 
     async def _next_token(self, failures: Failures, timeout: float) -> str:
         try:
@@ -155,12 +169,14 @@ class AsyncClient(AsyncServices):
         except Exception as error:
             raise token_unavailable(error) from error
 
-    async def _repeat(self, retries: Retries, send: Callable[[Gateway, Headers], Awaitable[_Result]]) -> _Result:
+    async def _repeat(
+        self, retries: Retries, pool: Pool, send: Callable[[Gateway, Headers], Awaitable[_Result]]
+    ) -> _Result:
         while True:
             try:
                 # The token comes first, since its function may itself make a call.
                 token = await self._next_token(retries.failures, retries.attempt_timeout)
-                async with self._backend._slot(retries):
+                async with self._backend._slot(retries, pool):
                     gateway = retries.failures.gateway()
                     with traced(self._backend._on_attempt, retries.name, gateway, token) as headers:
                         result = await send(gateway, headers)
@@ -183,7 +199,7 @@ class AsyncClient(AsyncServices):
             response: Response = await rpc(call.request, timeout=call.attempt_timeout, metadata=headers)
             return response
 
-        return await self._repeat(call, send)
+        return await self._repeat(call, pool_of(method.path, self._send_pool), send)
 
     async def _transfer(self, request: FileRequest, timeout: float | None) -> FileResponse:
         backend = self._backend
@@ -193,9 +209,11 @@ class AsyncClient(AsyncServices):
         )
 
         async def send(gateway: Gateway, headers: Headers) -> FileResponse:
-            return await asyncio.to_thread(request.send, gateway.url, backend._ca, headers, retries.attempt_timeout)
+            threads = backend._loop_state().transfer_threads
+            arguments = gateway.url, backend._ca, headers, retries.attempt_timeout
+            return await asyncio.get_running_loop().run_in_executor(threads, request.send, *arguments)
 
-        return await self._repeat(retries, send)
+        return await self._repeat(retries, "transfers", send)
 
     async def _pages(
         self, method: Method[Request, Response], request: Request | None, timeout: float | None

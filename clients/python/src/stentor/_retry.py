@@ -223,9 +223,3 @@ class Call(Retries):
         yield from super().failed(error)
         if self._is_unknown and hasattr(self._request, "allow_missing"):
             self._request.allow_missing = True
-
-
-def checked_slots(count: int) -> int:
-    if not isinstance(count, int) or count < 1:
-        raise StentorError("MALFORMED", "`max_concurrent_calls` must be 1 or more")
-    return count

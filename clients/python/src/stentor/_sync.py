@@ -15,6 +15,7 @@ from ._answer import AnswerWriter
 from ._attempt import AttemptHook, Headers, traced
 from ._errors import StentorError, token_unavailable
 from ._files import Download, FileRequest, FileResponse, Kind, Upload
+from ._pools import Pool, pool_of, pool_sizes
 from ._positions import (
     ACK_TIMEOUT_S,
     LAST_ACK_TIMEOUT_S,
@@ -38,9 +39,8 @@ from ._retry import (
     Request,
     Response,
     Retries,
-    checked_slots,
 )
-from ._runtime import cooperate_with_gevent
+from ._runtime import cooperate_with_gevent, open_channels
 from ._services import Services
 from ._signer import ShortTokens, Signer
 
@@ -52,11 +52,11 @@ _Result = TypeVar("_Result")
 class _Process:
     """What does not survive a fork: channels, and the locks and slots that other threads held."""
 
-    def __init__(self, slots: int) -> None:
+    def __init__(self, sizes: dict[Pool, int]) -> None:
         self.pid = os.getpid()
         self.channels: dict[Gateway, grpc.Channel] = {}
         self.lock = threading.Lock()
-        self.slots = threading.Semaphore(slots)
+        self.slots = {pool: threading.Semaphore(size) for pool, size in sizes.items()}
 
 
 class Backend:
@@ -68,8 +68,8 @@ class Backend:
         signer: Needed for `as_user` and `as_admin`.
         timeout: Seconds for a call with all its retries.
         token_lifetime: Seconds for which the tokens of `as_user` and `as_admin` are valid.
-        max_concurrent_calls: Further calls wait for their turn, within their timeout. Streams and long polls do not
-            count.
+        max_concurrent_calls: Further calls wait for their turn, within their timeout. Sends of `as_user`, sends of
+            `with_token` and file transfers each count apart. Streams and long polls do not count.
         on_attempt: Runs before each attempt, and can add headers. A function that it returns runs after the attempt,
             with its error or `None`.
     """
@@ -88,21 +88,21 @@ class Backend:
         self._gateways = Gateways(url)
         self._ca = ca.encode() if isinstance(ca, str) else ca
         self._signer, self._timeout, self._token_lifetime = signer, timeout, token_lifetime
-        self._slots, self._on_attempt = checked_slots(max_concurrent_calls), on_attempt
-        self._owner = _Process(self._slots)
+        self._pool_sizes, self._on_attempt = pool_sizes(max_concurrent_calls), on_attempt
+        self._owner = _Process(self._pool_sizes)
         self._is_closed = False
 
     def as_user(self, user: str, device: str = "") -> "Client":
         """A client with the rights and rates of this user. Only send numbers and device settings need a `device`."""
-        return Client(self, ShortTokens(self._signer, self._token_lifetime, user, device, admin=False))
+        return Client(self, ShortTokens(self._signer, self._token_lifetime, user, device, admin=False), "user_sends")
 
     def as_admin(self, user: str) -> "Client":
         """A client with an admin token. `user` is its name in events and in the audit log."""
-        return Client(self, ShortTokens(self._signer, self._token_lifetime, user, "", admin=True))
+        return Client(self, ShortTokens(self._signer, self._token_lifetime, user, "", admin=True), "calls")
 
     def with_token(self, token: str | Callable[[], str]) -> "Client":
         """A client with a token from elsewhere, such as a feed group's. A function is called for each attempt."""
-        return Client(self, lambda _renew: token if isinstance(token, str) else token())
+        return Client(self, lambda _renew: token if isinstance(token, str) else token(), "token_sends")
 
     def close(self) -> None:
         """Ends the connections. Calls fail with `CLOSED` from then on."""
@@ -110,7 +110,9 @@ class Backend:
         with process.lock:
             self._is_closed = True
             while process.channels:
-                process.channels.popitem()[1].close()
+                channel = process.channels.popitem()[1]
+                channel.close()
+                open_channels.discard(channel)
 
     def __enter__(self) -> Self:
         return self
@@ -120,7 +122,7 @@ class Backend:
 
     def _process(self) -> _Process:
         if self._owner.pid != os.getpid():
-            self._owner = _Process(self._slots)
+            self._owner = _Process(self._pool_sizes)
         return self._owner
 
     def _check_open(self) -> None:
@@ -139,11 +141,12 @@ class Backend:
                     if gateway.is_secure
                     else grpc.insecure_channel(gateway.target, CHANNEL_OPTIONS)
                 )
+                open_channels.add(process.channels[gateway])
             return process.channels[gateway]
 
     @contextlib.contextmanager
-    def _slot(self, retries: Retries) -> Iterator[None]:
-        slots = self._process().slots if retries.needs_slot else threading.Semaphore()
+    def _slot(self, retries: Retries, pool: Pool) -> Iterator[None]:
+        slots = self._process().slots[pool] if retries.needs_slot else threading.Semaphore()
         if not slots.acquire(timeout=min(max(retries.left(), 0), threading.TIMEOUT_MAX)):
             raise retries.no_slot()
         try:
@@ -158,8 +161,8 @@ class Backend:
 class Client(Services):
     """Calls the API with one identity, as in `client.messages.send(v1.Send(...))`. `Backend` makes one."""
 
-    def __init__(self, backend: Backend, token: Callable[[bool], str]) -> None:
-        self._backend, self._token = backend, token
+    def __init__(self, backend: Backend, token: Callable[[bool], str], send_pool: Pool) -> None:
+        self._backend, self._token, self._send_pool = backend, token, send_pool
 
     def _next_token(self, failures: Failures) -> str:
         try:
@@ -168,13 +171,17 @@ class Client(Services):
             raise token_unavailable(error) from error
 
     def _repeat(
-        self, retries: Retries, send: Callable[[Gateway, Headers], _Result], stop: threading.Event | None = None
+        self,
+        retries: Retries,
+        pool: Pool,
+        send: Callable[[Gateway, Headers], _Result],
+        stop: threading.Event | None = None,
     ) -> _Result:
         while not (stop and stop.is_set()):
             try:
                 # The token comes first, since its function may itself make a call.
                 token = self._next_token(retries.failures)
-                with self._backend._slot(retries):
+                with self._backend._slot(retries, pool):
                     gateway = retries.failures.gateway()
                     with traced(self._backend._on_attempt, retries.name, gateway, token) as headers:
                         result = send(gateway, headers)
@@ -204,7 +211,7 @@ class Client(Services):
             response: Response = _result(rpc.future(*arguments), stop) if stop else rpc(*arguments)
             return response
 
-        return self._repeat(call, send, stop)
+        return self._repeat(call, pool_of(method.path, self._send_pool), send, stop)
 
     def _transfer(self, request: FileRequest, timeout: float | None) -> FileResponse:
         backend = self._backend
@@ -213,7 +220,9 @@ class Client(Services):
             backend._gateways, request.name, request.retry, backend._timeout if timeout is None else timeout
         )
         return self._repeat(
-            retries, lambda gateway, headers: request.send(gateway.url, backend._ca, headers, retries.attempt_timeout)
+            retries,
+            "transfers",
+            lambda gateway, headers: request.send(gateway.url, backend._ca, headers, retries.attempt_timeout),
         )
 
     def _pages(

@@ -1,6 +1,6 @@
 // Streams a bot's answer by Bots/AppendText, and ends it with a message.
 
-import { randomUUID } from "node:crypto";
+import { createHash, randomUUID } from "node:crypto";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { checked } from "../calls.js";
 import { failure, StentorError } from "../error.js";
@@ -25,7 +25,7 @@ const PART_TIMEOUT_MS = 5_000;
 
 export class AnswerWriter {
   readonly #message: Send;
-  readonly #stream = randomUUID();
+  readonly #stream: string;
   readonly #ended = new AbortController();
   #text = "";
   #bytes = 0;
@@ -43,9 +43,11 @@ export class AnswerWriter {
     checkOptions("streamAnswer", options, { signal: true, onError: true }, refuse);
     checkFields(SendSchema, message, refuse);
     this.#message = checked(SendSchema, message);
-    this.#message.fields["stentor.stream"] = this.#stream;
     // So that `end` can be repeated.
-    this.#message.clientId ||= this.#stream;
+    this.#message.clientId ||= randomUUID();
+    // A restarted answer must be the same request. Its first part, at offset 0, replaces the earlier text.
+    this.#stream = createHash("sha256").update(this.#message.clientId).digest("hex").slice(0, 32);
+    this.#message.fields["stentor.stream"] = this.#stream;
     this.write(this.#message.text);
   }
 

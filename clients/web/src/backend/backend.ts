@@ -12,6 +12,7 @@ import { download, type UploadOptions, upload } from "./files.js";
 import { checkOptions, type Names, type OnUnknown, refuse, warn } from "./options.js";
 import { type Caller, type CallOptions, call, type TokenSource } from "./retry.js";
 import type { Claims, Signer } from "./signer.js";
+import type { Pool } from "./slots.js";
 import { type SubscribeOptions, watchPresence } from "./stream.js";
 import { Subscription } from "./subscription.js";
 import { type AttemptHook, Transport } from "./transport.js";
@@ -31,7 +32,10 @@ export interface BackendOptions {
   timeoutMs?: number;
   /** Of the tokens of `asUser` and `asAdmin`; by default 5 minutes. */
   tokenLifetimeMs?: number;
-  /** Further calls wait for their turn, within their timeout; by default 100. Streams and long polls do not count. */
+  /**
+   * Further calls wait for their turn, within their timeout; by default 100. Sends of `asUser`, sends of `withToken` and
+   * file transfers each count apart. Streams and long polls do not count.
+   */
   maxConcurrentCalls?: number;
   /** Adds headers to each attempt, and traces it. */
   onAttempt?: AttemptHook;
@@ -90,7 +94,7 @@ export class Backend {
 
   /** A client with a token from elsewhere, such as a bot's or a feed group's. A function is called for each attempt. */
   withToken(token: string | (() => string | Promise<string>)): BackendClient {
-    return this.#client(typeof token === "string" ? () => token : () => token());
+    return this.#client("tokenSends", typeof token === "string" ? () => token : () => token());
   }
 
   #signing(claims: Claims): BackendClient {
@@ -98,15 +102,15 @@ export class Backend {
     if (!signer) throw failure("MALFORMED", "acting as a user or an admin needs a `signer`");
     const sign = () => ({ token: signer.sign({ ...claims, lifetimeMs }), renewMs: Date.now() + lifetimeMs / 2 });
     let kept = sign();
-    return this.#client((renew) => {
+    return this.#client(claims.admin ? "calls" : "userSends", (renew) => {
       if (renew || Date.now() >= kept.renewMs) kept = sign();
       return kept.token;
     });
   }
 
-  #client(token: TokenSource): BackendClient {
+  #client(sendPool: Pool, token: TokenSource): BackendClient {
     const timeoutMs = this.#options.timeoutMs ?? 30_000;
-    return new BackendClient({ transport: this.#transport, token, timeoutMs, onUnknown: this.#onUnknown });
+    return new BackendClient({ transport: this.#transport, token, timeoutMs, onUnknown: this.#onUnknown, sendPool });
   }
 }
 

@@ -92,7 +92,8 @@ export async function* download(
 
 function send(caller: Caller, request: FileRequest, { timeoutMs, signal }: CallOptions): Promise<FileResponse> {
   const retryClass = RETRY_CLASSES[request.verb] ?? Retry.IDEMPOTENT;
-  return withRetries(caller, { retryClass, timeoutMs, signal }, (attempt) => caller.transport.file(attempt, request));
+  const policy = { retryClass, pool: "transfers" as const, timeoutMs, signal };
+  return withRetries(caller, policy, (attempt) => caller.transport.file(attempt, request));
 }
 
 function pathOf(conversation: string, id: string): string {

@@ -18,6 +18,7 @@ import { BatchResponseSchema, Retry, retry } from "../gen/stentor/v1/api_pb.js";
 import type { Refusal } from "../gen/stentor/v1/event_pb.js";
 import { CallError } from "./errors.js";
 import { checkFields, checkOptions, type Names, type OnUnknown } from "./options.js";
+import { HOOKED_METHODS, type Pool } from "./slots.js";
 import { type Attempt, damaged, type Transport } from "./transport.js";
 
 export interface CallOptions {
@@ -37,10 +38,13 @@ export interface Caller {
   token: TokenSource;
   timeoutMs: number;
   onUnknown: OnUnknown;
+  /** That of this identity's sends and edits. */
+  sendPool: Pool;
 }
 
 interface Policy<Result> extends CallOptions {
   retryClass: Retry;
+  pool: Pool;
   /** How long the request asks the server to wait. */
   waitMs?: number;
   /** The retryable refusal in a result, for which the request is repeated. */
@@ -129,7 +133,8 @@ export async function call<Input extends DescMessage, Output extends DescMessage
     if (common.allowMissing === false) common.allowMissing = true;
   };
   const { timeoutMs, signal } = options;
-  const policy = { timeoutMs, signal, retryClass, waitMs: common.waitMs, refusalIn: retryableItem, onDoubt };
+  const pool = HOOKED_METHODS.has(method) ? caller.sendPool : "calls";
+  const policy = { timeoutMs, signal, retryClass, pool, waitMs: common.waitMs, refusalIn: retryableItem, onDoubt };
   try {
     return await withRetries<MessageShape<Output>>(caller, policy, async (attempt) =>
       decode(method.output, await caller.transport.unary(attempt, method, toBinary(method.input, message))),
@@ -142,7 +147,7 @@ export async function call<Input extends DescMessage, Output extends DescMessage
 
 export async function withRetries<Result>(
   caller: Caller,
-  { retryClass, timeoutMs = caller.timeoutMs, signal, waitMs = 0, refusalIn, onDoubt }: Policy<Result>,
+  { retryClass, pool, timeoutMs = caller.timeoutMs, signal, waitMs = 0, refusalIn, onDoubt }: Policy<Result>,
   send: (attempt: Attempt) => Promise<Result>,
 ): Promise<Result> {
   const { transport } = caller;
@@ -150,7 +155,7 @@ export async function withRetries<Result>(
   const leftMs = (): number => deadline - performance.now();
   const failures = new Failures(caller);
   // Long polls would keep the slots from other calls.
-  const slots = waitMs > 0 ? undefined : transport.slots;
+  const slots = waitMs > 0 ? undefined : transport.pools[pool];
   let maybeDone = false;
   transport.budget().firstAttempt();
   for (;;) {

@@ -1,4 +1,31 @@
-// A semaphore that limits the attempts in flight, and with them the connections.
+// Semaphores that limit the attempts in flight, and with them the connections.
+
+import type { DescMethod } from "@bufbuild/protobuf";
+import { Messages } from "../gen/stentor/v1/api_pb.js";
+
+/**
+ * Each pool has its own slots. A send can wait for the application's hook, whose own calls must not queue behind it.
+ * Transfers are slow, and must not delay calls.
+ */
+export type Pool = "calls" | "userSends" | "tokenSends" | "transfers";
+
+/** The methods that can wait for the hook before a send, unless an admin calls them. */
+export const HOOKED_METHODS = new Set<DescMethod>([
+  Messages.method.send,
+  Messages.method.edit,
+  Messages.method.schedule,
+]);
+
+const MAX_TRANSFERS = 8;
+
+export function createPools(maxCalls: number): Record<Pool, Slots> {
+  return {
+    calls: new Slots(maxCalls),
+    userSends: new Slots(maxCalls),
+    tokenSends: new Slots(maxCalls),
+    transfers: new Slots(Math.min(maxCalls, MAX_TRANSFERS)),
+  };
+}
 
 export class Slots {
   #free: number;

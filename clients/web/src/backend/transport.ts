@@ -12,7 +12,7 @@ import type { DescMethod } from "@bufbuild/protobuf";
 import { describe, failure, refusal } from "../error.js";
 import { RetryBudget } from "../session/retry-budget.js";
 import { CallError, type ConnectError, disconnected, refused, refusedTransfer } from "./errors.js";
-import { Slots } from "./slots.js";
+import { createPools, type Pool, type Slots } from "./slots.js";
 
 const MAX_RESPONSE_BYTES = 64 << 20;
 const ENVELOPE_BYTES = 5;
@@ -63,7 +63,7 @@ export class Transport {
   readonly urls: string[];
   /** The gateway that gets the next attempt. */
   current = 0;
-  readonly slots: Slots;
+  readonly pools: Record<Pool, Slots>;
   readonly #onAttempt: AttemptHook | undefined;
   readonly #budgets: RetryBudget[] = [];
   readonly #plain = new PlainAgent({ keepAlive: true, timeout: 5_000 });
@@ -74,7 +74,7 @@ export class Transport {
     if (urls.length === 0 || bad !== undefined) throw failure("MALFORMED", "a gateway's URL is https://HOST:PORT");
     if (!Number.isInteger(maxCalls) || maxCalls < 1)
       throw failure("MALFORMED", "`maxConcurrentCalls` must be 1 or more");
-    this.slots = new Slots(maxCalls);
+    this.pools = createPools(maxCalls);
     this.#onAttempt = onAttempt;
     this.urls = urls.map((url) => url.replace(/\/+$/, ""));
     this.#secure = new SecureAgent({ keepAlive: true, timeout: 5_000, ca });
