@@ -1,8 +1,10 @@
 // A live room for a viewer who has not joined it (docs/features/live.md, "Example").
 
-// Your backend supplies these three.
+// The SDK is loaded from the gateway, so its URL must come from the page and never from a link.
+const url = document.querySelector("meta[name=gateway]").content;
+// Your backend supplies these two.
 const given = new URLSearchParams(location.hash.slice(1));
-const [url, token, conversation] = ["url", "token", "room"].map((name) => given.get(name));
+const [token, conversation] = ["token", "room"].map((name) => given.get(name));
 
 const { Client, LiveRoom, text } = await import(`${url}/stentor-stores.js`);
 

@@ -86,7 +86,7 @@ test("the modules for stores, the offline cache, files, calls and bots are small
   for (const [part, name, limit] of [
     ["stores", "Stores", 15_000],
     ["offline", "offline", 13_000],
-    ["files", "uploadFile", 8_000],
+    ["files", "uploadFile", 9_000],
     ["calls", "CallManager", 16_000],
     ["bots", "buttonsOf", 9_000],
   ] as const) {

@@ -55,8 +55,9 @@ test("the example page shows a live room to a viewer and to a participant", asyn
     readFileSync(join(ROOT, "examples/live-room", name), "utf8"),
   );
   expect((html + script).split("\n").length).toBeLessThan(150);
+  const served = html.replace("http://GATEWAY", cluster.url());
   const server = createServer(({ url }, response) => {
-    const [type, content] = url === "/room.js" ? ["text/javascript", script] : ["text/html", html];
+    const [type, content] = url === "/room.js" ? ["text/javascript", script] : ["text/html", served];
     response.setHeader("content-type", type).end(content);
   });
   const [port, owner, conversation] = [await listen(server.unref()), await connect("eve"), "stage"];
@@ -65,7 +66,10 @@ test("the example page shows a live room to a viewer and to a participant", asyn
   const { seq } = await owner.send(conversation, "welcome");
   const open = async (user: string): Promise<Page> => {
     const page = await (await newBrowser()).newPage();
-    await page.goto(`http://localhost:${port}/#url=${cluster.url()}&token=${await cluster.token(user)}&room=stage`);
+    // A link cannot name the gateway.
+    await page.goto(
+      `http://localhost:${port}/#url=http://localhost:${port}&token=${await cluster.token(user)}&room=stage`,
+    );
     await expect(page.getByRole("listitem")).toHaveText(["eve welcome"]);
     return page;
   };

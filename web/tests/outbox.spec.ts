@@ -91,7 +91,7 @@ for (const encrypted of [false, true]) {
   });
 }
 
-test("a client without the outbox does not post a stored change as a message", async ({ cluster }) => {
+test("a client without the outbox leaves a stored change for one that has it", async ({ cluster }) => {
   await setPolicy(cluster, "allow");
   const encryption = { store: new sdk.MemoryRowStore() };
   const options = { url: cluster.url(), token: await cluster.token("rex"), store: new sdk.MemoryStore(), encryption };
@@ -100,15 +100,65 @@ test("a client without the outbox does not post a stored change as a message", a
     await first.create({ conversation, kind: GROUP, encrypted });
     const { seq } = await first.send(conversation, "first");
     first.setPaused(true);
-    new sdk.Stores(first).outgoing.edit({ conversation, seq, text: "lost" }).catch(() => {});
+    new sdk.Stores(first).outgoing.edit({ conversation, seq, text: "later" }).catch(() => {});
     await first.close();
     const [second, answers] = [new sdk.Client(options), [] as unknown[]];
     second.on("answered", (_, answer) => answers.push("reason" in answer && answer.reason));
     await expect(new sdk.Stores(second).outgoing.delete({ conversation, seq })).rejects.toThrow(/outbox/);
     await second.send(conversation, "second");
-    expect([await log(second, conversation, seq), answers]).toEqual([["second"], ["BAD_KIND", false]]);
+    expect([await log(second, conversation, seq), answers]).toEqual([["second"], [false]]);
     await second.close();
+    const third = new sdk.Client({ ...options, outbox: sdk.outbox() });
+    await expect.poll(() => log(third, conversation, seq)).toEqual(["second", "EDIT"]);
+    await third.close();
   }
+});
+
+test("a file is uploaded again if the server no longer has it", async ({ cluster }) => {
+  const client = new sdk.Client({ url: cluster.url(), token: await cluster.token("uma"), outbox: sdk.outbox() });
+  const [conversation, ids, call] = ["expiry", new Set<string>(), client.call.bind(client)];
+  await client.create({ conversation, kind: GROUP });
+  client.call = (method, request) => {
+    for (const id of (request as { ids?: string[] }).ids ?? []) ids.add(id);
+    return call(method, request);
+  };
+  const refused = client.send(conversation, { replyTo: 999n }, [{ content: new Blob(["attached"]) }]);
+  const files = client.pending[0]?.files;
+  await expect(refused).rejects.toMatchObject({ reason: "UNKNOWN_EVENT" });
+  await expect(client.send(conversation, { replyTo: 999n, files })).rejects.toMatchObject({ reason: "UNKNOWN_EVENT" });
+  expect(ids.size).toBe(1);
+  for (const id of ids) await sdk.removeUpload(client, conversation, id);
+  await client.send(conversation, { files });
+  expect(ids.size).toBe(2);
+  await client.close();
+});
+
+test("the chat takes the device from a tab without the outbox, and keeps a refused edit", async ({
+  cluster,
+  device,
+  newBrowser,
+}) => {
+  const [ida, conversation] = [await device("ida", { encryption: false }), "upgrade"];
+  await ida.create({ conversation, kind: GROUP, participants: ["ned"] });
+  const [context, token] = [await newBrowser(), await cluster.token("ned")];
+  const old = await context.newPage();
+  await old.goto(`${cluster.url()}/console/`);
+  await old.evaluate(`import("/stentor.js").then(({ Client }) =>
+    (window.client = new Client({ url: location.origin, token: "${token}" })).ready)`);
+  const tab = await Tab.open(context, `${cluster.url()}/chat/#token=${token}`);
+  await expect(tab.box).toBeVisible();
+  const seq = BigInt(await old.evaluate<string>(`client.send("upgrade", "tpyo").then(({ seq }) => String(seq))`));
+  await tab.act("tpyo", "Edit");
+  await tab.say("typo");
+  await expect.poll(() => log(ida, conversation, seq)).toEqual(["EDIT"]);
+
+  await tab.act("typo", "Edit");
+  await ida.delete({ conversation, seq });
+  await tab.say("many new words");
+  await expect(tab.message("many new words")).toContainText("Not sent.");
+  await tab.page.reload();
+  await tab.message("many new words").getByRole("button", { name: "Discard" }).click();
+  await expect(tab.message("many new words")).toHaveCount(0);
 });
 
 test("the chat queues an edit, a reaction, a file and a deletion offline, and sends them after a reload", async ({

@@ -4,6 +4,7 @@
 import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { Calls, checked } from "./calls.js";
 import { CLOSED, Device, SIGNED_OUT } from "./device/device.js";
+import { QUEUED_FILE } from "./device/kept.js";
 import { layersOf, loadEncryption } from "./device/layer.js";
 import type { Command, Notice, Port, Start, Wishes } from "./device/messages.js";
 import { empty, IndexedDbStore, MemoryStore } from "./device/store.js";
@@ -40,8 +41,6 @@ import { firstSeq, isMessage } from "./wire/record.js";
 
 const MAX_PENDING = 10_000;
 const TOKEN_AGAIN_MS = 3_000;
-/** Begins the id of a queued upload in `files` of a pending send. */
-export const QUEUED_FILE = "queued/";
 
 /** A text, or the fields of a `Send` that an application sets. */
 export type Message =
@@ -151,7 +150,7 @@ export class Core extends Emitter<Told> {
     const send = checked(SendSchema, { ...(typeof message === "string" ? { text: message } : message), conversation });
     send.clientId ||= ticket;
     send.sentAtMs ||= BigInt(Date.now());
-    const uploads = new Map(attachments.map((upload) => [QUEUED_FILE + randomId(), upload]));
+    const uploads = new Map(attachments.map((upload) => [QUEUED_FILE + randomId(), cloneable(upload)]));
     send.files.push(...uploads.keys());
     const answer = await new Promise<Sent | StentorError>((settle) => {
       this.#sends.set(ticket, { send, uploads, settle, isUnstored: !!this.options.offline });
@@ -312,7 +311,7 @@ export class Core extends Emitter<Told> {
     // In a turn of its own: listeners may call back into the device.
     const notice = (notice: Notice): void => queueMicrotask(() => this.#notice(notice));
     this.#port = hasTabs()
-      ? new Tabs(name, { id: this.#id, start, notice, attached: () => this.#attached() })
+      ? new Tabs(name, { id: this.#id, hasOutbox: !!options.outbox, start, notice, attached: () => this.#attached() })
       : start(notice);
     if (!hasTabs()) this.#attached();
   }
@@ -481,6 +480,11 @@ export class Core extends Emitter<Told> {
     if (delivered && this.options.autoDelivered !== false)
       this.#port?.post({ type: "cursors", conversation, delivered, read: 0n });
   }
+}
+
+/** IndexedDB and other tabs cannot take a caller's other options, such as `onProgress` or `signal`. */
+function cloneable({ content, name, kind, width, height, durationMs, waveform, thumbnail }: Upload): Upload {
+  return { content, name, kind, width, height, durationMs, waveform, thumbnail };
 }
 
 function seqOf(conversation: string, seq: bigint): bigint {

@@ -167,6 +167,18 @@ test.for([false, true])("messages are found behind 40 edits and 40 other events 
   expect(timeline.events.filter(isMessage).map(({ seq }) => seq)).toEqual([2n, 3n, 4n]);
 });
 
+test.for([
+  [0n, 20],
+  [295n, 10],
+])("a load among joins stays near its page size (a message at %s)", async ([at, count]) => {
+  const conversation = new Conversation();
+  for (let seq = 2n; seq <= 300n; seq++)
+    conversation.log.push(create(EventSchema, { seq, kind: seq === at ? EventKind.MESSAGE : undefined }));
+  const timeline = new Timeline(conversation, "c", { pageSize: 10 });
+  await conversation.settle();
+  expect([timeline.events.length, timeline.hasOlder]).toEqual([count, true]);
+});
+
 test("a jump that has failed is not made later by itself", async () => {
   const [conversation, draws] = [new Conversation(), new Draws(1n)];
   while (conversation.log.length < 100) conversation.grow(draws);

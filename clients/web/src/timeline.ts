@@ -22,7 +22,7 @@ import { firstSeq, isMessage } from "./wire/record.js";
 export interface TimelineOptions {
   /** Only the replies to this event. */
   thread?: bigint;
-  /** Messages in one load; 30. Other events with a line of their own, such as joins, come in addition. */
+  /** Shown events in one load; 30. If none of them is a message, as after many joins, up to twice as many. */
   pageSize?: number;
   /** Events in the window; 150. */
   maxEvents?: number;
@@ -307,19 +307,21 @@ export class Timeline extends Emitter<{ change: [] }> {
     return { ...page, events: isForward ? [...page.events, edge] : [edge, ...page.events] };
   }
 
-  /** Reads until it has about `limit` messages. Other shown events can fill the window, or half of it if the reader scrolls. */
+  /** Reads about `limit` shown events. If none of them is a message, it reads up to twice as many. */
   async #scan(bounds: Bounds): Promise<HistoryResponse> {
     const first = await this.#filteredPage(bounds);
     const { pageSize, maxEvents } = this.#options;
     const [isForward, wanted] = [bounds.afterSeq !== undefined, bounds.limit ?? pageSize];
-    const capacity = Math.max(wanted, isForward || bounds.beforeSeq ? maxEvents / 2 : maxEvents);
+    const capacity = Math.max(wanted, Math.min(2 * wanted, isForward || bounds.beforeSeq ? maxEvents / 2 : maxEvents));
     const events: Event[] = [];
     let [page, limit, shown, messages, more] = [first, wanted, 0, 0, false];
+    let most = wanted;
     for (let pages = 1; ; pages++) {
       more = page.more;
       for (const event of isForward ? page.events : [...page.events].reverse()) {
         const isShown = this.#isShown(event);
-        if (isShown && (messages === wanted || shown >= capacity)) {
+        if (shown === wanted && !messages) most = capacity;
+        if (isShown && shown >= most) {
           more = true;
           break;
         }
@@ -328,7 +330,7 @@ export class Timeline extends Emitter<{ change: [] }> {
         messages += Number(isShown && isMessage(event));
       }
       const edge = events.at(-1);
-      if (!edge || !more || 2 * messages >= wanted || shown >= capacity || pages === SCAN.pages) break;
+      if (!edge || !more || (messages && 2 * shown >= wanted) || shown >= capacity || pages === SCAN.pages) break;
       if (2 * shown < events.length) limit = Math.min(limit * SCAN.growth, SCAN.events);
       const next = isForward ? { afterSeq: edge.seq, limit } : { beforeSeq: firstSeq(edge), limit };
       const further = await this.#filteredPage(next).catch(ifNotStored);

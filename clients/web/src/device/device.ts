@@ -10,7 +10,7 @@ import { JUDGED_IF_ENCRYPTED } from "../session/outbox.js";
 import { Session } from "../session/session.js";
 import { Driver, now } from "./driver.js";
 import { Kept } from "./kept.js";
-import { type Down, type Layer, type LayerContext, layersOf, type Pipe, type Up } from "./layer.js";
+import { type DeviceSetup, type Down, type Layer, layersOf, type Pipe, type Up } from "./layer.js";
 import type { Command, Notice, Port, Wishes } from "./messages.js";
 import type { Store } from "./store.js";
 
@@ -60,7 +60,7 @@ export class Device implements Port {
   #stored: Promise<unknown> | undefined;
 
   constructor(
-    setup: Omit<LayerContext, keyof Pipe>,
+    setup: DeviceSetup,
     store: Store,
     private readonly tell: (notice: Notice) => void,
   ) {
@@ -80,6 +80,7 @@ export class Device implements Port {
       store,
       (error) => this.#fromBelow({ type: "error", refusal: refusal("STORAGE", describe(error)) }),
       this.#isDurable,
+      !!options.outbox,
     );
     this.#driver = new Driver(this.#session, new Dialer(urlsOf(options), openersOf(options), this.#kept), options, {
       output: (output) => this.#fromBelow(output),
@@ -90,11 +91,12 @@ export class Device implements Port {
     );
   }
 
-  async #start(setup: Omit<LayerContext, keyof Pipe>): Promise<void> {
+  async #start(setup: DeviceSetup): Promise<void> {
     const [modules] = await Promise.all([Promise.all(layersOf(this.#options)), this.#kept.load()]);
+    const shared = { ...setup, sends: this.#kept.sends, stamp: this.#stamp.bind(this) };
     for (const [at, layer] of modules.entries()) {
       const down = (command: Down): void => this.#at(at + 1).down(command);
-      this.#layers.push(await layer.open({ ...setup, down, up: (notice) => this.#at(at - 1).up(notice) }));
+      this.#layers.push(await layer.open({ ...shared, down, up: (notice) => this.#at(at - 1).up(notice) }));
     }
     for (const [ticket, { send }] of this.#kept.sends) {
       this.#unsent.push({ ticket, send });
@@ -204,7 +206,7 @@ export class Device implements Port {
     if (uploads?.size) this.#stored = Promise.all([this.#stored, this.#layers[0]?.keep?.(uploads)]);
     const unsent = { ticket, send, triedAt: ageMs === undefined ? undefined : now() - ageMs };
     this.#kept.putSend(ticket, send);
-    this.#whenStored(() => this.tell({ type: "queued", ticket, send }));
+    this.#whenStored(() => this.#kept.sends.has(ticket) && this.tell({ type: "queued", ticket, send }));
     if (this.#isWelcomed) this.#release(unsent);
     else this.#unsent.push(unsent);
   }
@@ -227,14 +229,26 @@ export class Device implements Port {
     else work();
   }
 
+  #release(unsent: Unsent): void {
+    const { ticket, send, triedAt } = unsent;
+    const down = (send: Send): void => this.#at(0).down({ type: "send", ticket, send });
+    // The outbox can hold a send for days, so it stamps the send itself.
+    if (this.#options.outbox) down(triedAt === undefined ? send : this.#stamped(unsent));
+    else this.#stamp(unsent, down);
+  }
+
+  #stamp(unsent: Unsent, attempt: (stamped: Send) => void): void {
+    const stamped = this.#stamped(unsent);
+    if (this.#kept.sends.has(unsent.ticket)) this.#kept.putSend(unsent.ticket, stamped);
+    this.#whenStored(() => attempt(stamped));
+  }
+
   /**
    * Send numbers end with the page; after that the client id tells a repeat. The time of the first attempt, by the gateway's
    * clock, lets the server refuse an id that it may have forgotten.
    */
-  #release({ ticket, send, triedAt = now() }: Unsent): void {
-    const stamped = { ...send, firstTryMs: send.firstTryMs || BigInt(Math.max(triedAt + this.#clockOffsetMs, 1)) };
-    this.#kept.putSend(ticket, stamped);
-    this.#whenStored(() => this.#at(0).down({ type: "send", ticket, send: stamped }));
+  #stamped({ send, triedAt = now() }: Unsent): Send {
+    return { ...send, firstTryMs: send.firstTryMs || BigInt(Math.max(triedAt + this.#clockOffsetMs, 1)) };
   }
 
   #subscribe({ client, conversation, after, resumes }: Extract<Command, { type: "subscribe" }>): void {

@@ -9,8 +9,8 @@ import type { Output } from "../session/types.js";
 import type { Command, Notice } from "./messages.js";
 
 /**
- * What goes towards the session. A send has its client id and `firstTryMs`, and comes only after a welcome. It needs one
- * `answered`, and a request one `response` or `lost`. A layer can make its own requests under new tickets.
+ * What goes towards the session. A send has its client id, below the outbox also `firstTryMs`, and comes only after a welcome.
+ * It needs one `answered`, and a request one `response` or `lost`. A layer can make its own requests under new tickets.
  */
 export type Down =
   | Extract<Command, { type: "request" | "cancel" | "signal" | "cancelSend" }>
@@ -36,8 +36,10 @@ export interface Layer extends Pipe {
   close(): Promise<void>;
 }
 
-/** `down` leads to the next layer below, and `up` to the next one above. Both can be called at any time. */
-export interface LayerContext extends Pipe {
+/** A session that ends with one of these has lost its right to the stored content. */
+export const REVOKED: string[] = ["TOKEN_REVOKED", "UNKNOWN_DEVICE"];
+
+export interface DeviceSetup {
   /** The client of this tab. Its calls pass all layers. */
   client: Core;
   /** With a source of tokens that checks their identity. */
@@ -46,6 +48,14 @@ export interface LayerContext extends Pipe {
   identity: Identity;
   /** Of the device's database and lock. A layer names its own database `${name}/…`. */
   name: string;
+}
+
+/** `down` leads to the next layer below, and `up` to the next one above. Both can be called at any time. */
+export interface LayerContext extends DeviceSetup, Pipe {
+  /** The device's pending sends, by ticket. */
+  sends: ReadonlyMap<string, { send: Send }>;
+  /** For the outbox, before a first attempt: sets `firstTryMs`, and calls `attempt` once that is stored. The order is kept. */
+  stamp(pending: { ticket: string; send: Send }, attempt: (stamped: Send) => void): void;
 }
 
 /** The module of a layer. It loads on demand, and the device connects once it is open. */

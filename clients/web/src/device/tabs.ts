@@ -14,6 +14,7 @@ const OF_ONE_TAB = ["CLOSED", "TOKEN_EXPIRED", "TOKEN_REVOKED", "UNAUTHENTICATED
 interface Run {
   id: string;
   since: number;
+  hasOutbox?: boolean;
 }
 
 type Letter =
@@ -25,6 +26,7 @@ type Letter =
 export interface Tab {
   /** Of its client. */
   id: string;
+  hasOutbox: boolean;
   start(tell: (notice: Notice) => void): Port;
   /** There is a device, or another one: it knows nothing of what was posted before. */
   attached(): void;
@@ -97,7 +99,8 @@ export class Tabs implements Port {
   }
 
   #lead(): void {
-    const run = { id: randomId(), since: Math.max(Date.now(), (this.#run?.since ?? 0) + 1) };
+    const since = Math.max(Date.now(), (this.#run?.since ?? 0) + 1);
+    const run = { id: randomId(), since, hasOutbox: this.tab.hasOutbox };
     this.#run = run;
     this.#device = this.tab.start((notice) => {
       const reason = endOf(notice);
@@ -155,6 +158,12 @@ export class Tabs implements Port {
     if (this.#run && run.since <= this.#run.since) return;
     if (this.#device) this.#stepDown();
     this.#silent = 0;
+    if (this.tab.hasOutbox && !run.hasOutbox) {
+      // That device cannot send changes or uploads, so this tab takes over. Without the id, no command reaches it meanwhile.
+      this.#run = { ...run, id: "" };
+      this.#queueUp(true);
+      return;
+    }
     this.#run = run;
     this.tab.attached();
   }

@@ -4,7 +4,7 @@
 
 import { Calls } from "../calls.js";
 import { CLOSED } from "../device/device.js";
-import type { Down, Layer, LayerContext, Up } from "../device/layer.js";
+import { type Down, type Layer, type LayerContext, REVOKED, type Up } from "../device/layer.js";
 import type { Command } from "../device/messages.js";
 import { describe, refusal } from "../error.js";
 import type { Send } from "../gen/stentor/v1/client_pb.js";
@@ -24,8 +24,6 @@ const NOT_STORED: Result = {
 };
 /** A stream that ends with one of these leaves nothing that the user may read. */
 const GONE = ["NOT_A_PARTICIPANT", "UNKNOWN_CONVERSATION", "CURSOR_BEYOND_HEAD"];
-/** A session that ends with one of these has lost its right to the copies. */
-const REVOKED = ["TOKEN_REVOKED", "UNKNOWN_DEVICE"];
 
 type Request = Extract<Down, { type: "request" }>;
 

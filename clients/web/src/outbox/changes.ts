@@ -3,9 +3,9 @@
 import { fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { checked } from "../calls.js";
 import type { Message } from "../core.js";
+import { QUEUED_CHANGE } from "../device/kept.js";
 import { Messages } from "../gen/stentor/v1/api_pb.js";
 import type { DeleteRequest, EditRequest, ReactRequest, Send } from "../gen/stentor/v1/client_pb.js";
-import type { EventKind } from "../gen/stentor/v1/event_pb.js";
 
 export type Change =
   | { type: "edit"; request: EditRequest }
@@ -14,20 +14,22 @@ export type Change =
 
 export type ChangeFields<Type extends Change["type"]> = MessageInitShape<(typeof Messages.method)[Type]["input"]>;
 
-/** No event has this kind. If a client without the outbox finds such a send in the store, the server refuses it. */
-const KIND = 255 as EventKind;
-
 /** The message that stands for a change. Throws for malformed fields. */
 export function messageOfChange<Type extends Change["type"]>(type: Type, fields: ChangeFields<Type>): Message {
   const { input } = Messages.method[type];
   const request = checked(input, fields);
-  return { kind: KIND, contentType: `queued/${type}`, clientId: request.clientId, body: toBinary(input, request) };
+  return {
+    kind: QUEUED_CHANGE,
+    contentType: `queued/${type}`,
+    clientId: request.clientId,
+    body: toBinary(input, request),
+  };
 }
 
 /** The change that a pending send stands for; undefined for a message. */
 export function changeOf({ kind, contentType, body, clientId }: Send): Change | undefined {
   const type = (["edit", "delete", "react"] as const).find((type) => contentType === `queued/${type}`);
-  if (kind !== KIND || !type) return undefined;
+  if (kind !== QUEUED_CHANGE || !type) return undefined;
   try {
     return { type, request: { ...fromBinary(Messages.method[type].input, body), clientId } } as Change;
   } catch {

@@ -2,17 +2,16 @@
 // one of those is before them.
 
 import { create } from "@bufbuild/protobuf";
-import { QUEUED_FILE } from "../core.js";
 import { CANCELLED, isSameSend } from "../device/device.js";
-import type { Down, Layer, LayerContext, LayerModule, Up } from "../device/layer.js";
+import { QUEUED_FILE } from "../device/kept.js";
+import { type Down, type Layer, type LayerContext, type LayerModule, REVOKED, type Up } from "../device/layer.js";
 import { describe, refusal, StentorError } from "../error.js";
-import { Messages } from "../gen/stentor/v1/api_pb.js";
 import { type Send, SentSchema } from "../gen/stentor/v1/client_pb.js";
+import type { Status } from "../options.js";
 import type { SendAnswer } from "../session/types.js";
+import { ChangeCall } from "./call.js";
 import { type Change, changeOf } from "./changes.js";
 import { eraseUploads, type Upload, Uploads } from "./uploads.js";
-
-const RETRY_DELAY_MS = 1_000;
 
 interface Entry {
   ticket: string;
@@ -46,10 +45,16 @@ class OutboxLayer implements Layer {
   readonly #lanes = new Map<string, Lane>();
   /** The sends that the layers below have, as they were before their uploads; by ticket. */
   readonly #passed = new Map<string, Send>();
+  readonly #calls = new Set<ChangeCall>();
+  /** The gateway's clock minus this machine's. */
+  #clockOffsetMs = 0;
+  /** Without a connection nothing starts, so that the time of a first attempt is true. */
+  #isWelcomed = false;
   #isClosed = false;
 
   constructor(private readonly context: LayerContext) {
     this.#uploads = new Uploads(context);
+    void this.#uploads.sweep();
   }
 
   keep(uploads: Map<string, Upload>): Promise<void> {
@@ -67,14 +72,29 @@ class OutboxLayer implements Layer {
   }
 
   up(notice: Up): void {
+    for (const call of this.#calls) call.up(notice);
+    if (notice.type === "status") this.#setStatus(notice.status);
     this.context.up(notice);
+    if (notice.type === "welcome") {
+      this.#clockOffsetMs = Number(notice.welcome.serverMs) - Date.now();
+      this.#isWelcomed = true;
+      for (const conversation of this.#lanes.keys()) this.#advance(conversation);
+    }
     if (notice.type === "upToDate") void this.#uploads.sweep();
     if (notice.type === "answered") this.#answered(notice.ticket, notice.answer);
   }
 
   close(): Promise<void> {
     this.#isClosed = true;
+    for (const call of this.#calls) call.end();
     return this.#uploads.close();
+  }
+
+  #setStatus(status: Status): void {
+    this.#isWelcomed &&= status.state === "online";
+    if (status.state !== "closed" || !REVOKED.includes(status.refusal.reason)) return;
+    this.#uploads.erasesOnClose = true;
+    void this.close();
   }
 
   /** What fails from now on stays in the store, for the next client. */
@@ -94,21 +114,23 @@ class OutboxLayer implements Layer {
 
   #advance(conversation: string): void {
     const lane = this.#lanes.get(conversation);
-    if (!lane) return;
+    if (!lane || !this.#isWelcomed) return;
     for (let next = lane.held[0]; next && !lane.running && !this.#isClosed; next = lane.held[0]) {
       const change = changeOf(next.send);
       if (change && lane.passed) return;
       lane.held.shift();
       if (change || next.send.files.some(isQueuedFile)) void this.#run(lane, next, change);
-      else this.#pass(lane, next, next.send.files);
+      else this.#pass(lane, next);
     }
     if (!lane.running && !lane.passed) this.#lanes.delete(conversation);
   }
 
-  #pass(lane: Lane, { ticket, send }: Entry, files: string[]): void {
+  #pass(lane: Lane, { ticket, send }: Entry, files = send.files): void {
     lane.passed++;
     this.#passed.set(ticket, send);
-    this.context.down({ type: "send", ticket, send: { ...send, files } });
+    this.context.stamp({ ticket, send }, (stamped) =>
+      this.context.down({ type: "send", ticket, send: { ...stamped, files } }),
+    );
   }
 
   async #run(lane: Lane, entry: Entry, change: Change | undefined): Promise<void> {
@@ -118,7 +140,9 @@ class OutboxLayer implements Layer {
     try {
       const files = change ? [] : await this.#upload(entry);
       if (change)
-        answer = { sent: create(SentSchema, { conversation: send.conversation, seq: await this.#call(change) }) };
+        answer = {
+          sent: create(SentSchema, { conversation: send.conversation, seq: await this.#call(entry, change) }),
+        };
       else if (!this.#hasEnded) this.#pass(lane, entry, files);
     } catch (error) {
       const { reason = "UNREADABLE", maybeDone = false } = error as Partial<StentorError>;
@@ -140,17 +164,12 @@ class OutboxLayer implements Layer {
     return ids;
   }
 
-  /** Every attempt has the same client id. Returns the seq of the event; 0 if nothing has changed. */
-  async #call({ type, request }: Change): Promise<bigint> {
-    for (;;) {
-      try {
-        return (await this.context.client.call(Messages.method[type as "edit"], request as never)).seq;
-      } catch (error) {
-        if (!(error as StentorError).retryable) throw error;
-        await new Promise((resolve) => setTimeout(resolve, RETRY_DELAY_MS));
-        if (this.#hasEnded) throw error;
-      }
-    }
+  async #call(entry: Entry, change: Change): Promise<bigint> {
+    const { firstTryMs } = await new Promise<Send>((resolve) => this.context.stamp(entry, resolve));
+    const call = new ChangeCall(this.context, () => Date.now() + this.#clockOffsetMs - Number(firstTryMs));
+    if (this.#hasEnded) call.end();
+    this.#calls.add(call);
+    return call.run(change).finally(() => this.#calls.delete(call));
   }
 
   #cancel(send: Send): void {

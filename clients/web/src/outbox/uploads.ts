@@ -3,9 +3,11 @@
 import type { LayerContext } from "../device/layer.js";
 import { empty, IndexedDbStore } from "../device/store.js";
 import { describe, failure, refusal, type StentorError } from "../error.js";
+import { pathOf, Transfer } from "../files/transfer.js";
 import { removeUpload, type UploadOptions, uploadFile } from "../files/upload.js";
+import { Files } from "../gen/stentor/v1/api_pb.js";
 
-/** An attachment of `Client.send`. The other fields are options of `uploadFile`. */
+/** An attachment of `Client.send`. The other fields are the options of `uploadFile` that can be stored. */
 export interface Upload
   extends Pick<UploadOptions, "name" | "kind" | "width" | "height" | "durationMs" | "waveform" | "thumbnail"> {
   content: Blob;
@@ -33,6 +35,7 @@ export async function eraseUploads(device: string): Promise<void> {
 
 /** If the store fails, it reports `STORAGE` and continues in memory. */
 export class Uploads {
+  erasesOnClose = false;
   readonly #store: IndexedDbStore<Stored> | undefined;
   /** By their ids in the send. */
   readonly #files: Promise<Map<string, Stored>>;
@@ -53,21 +56,37 @@ export class Uploads {
   async upload(conversation: string, file: string, signal: AbortSignal): Promise<string> {
     const stored = (await this.#files).get(file);
     if (!stored) throw failure("UNREADABLE", "the device no longer has the file");
-    if (stored.id && stored.isComplete) return stored.id;
+    if (stored.id && stored.isComplete && (await this.#exists(conversation, stored.id, signal))) return stored.id;
+    const earlier = stored.isComplete ? undefined : stored.id;
     const { content, ...options } = stored.upload;
     const attempt = (resume?: string): Promise<{ id: string }> =>
       uploadFile(this.context.client, conversation, content, {
         ...{ ...options, resume, signal, retryMs: Infinity },
-        onCreated: (id) => void (signal.aborted || this.#save([[file, { ...stored, id }]])),
+        onCreated: (id) => void (signal.aborted || this.#save([[file, { ...stored, id, isComplete: false }]])),
         onProgress: (bytes, total) => this.context.up({ type: "uploading", file, bytes, total }),
       });
-    const { id } = await attempt(stored.id).catch((error: StentorError) => {
+    const { id } = await attempt(earlier).catch((error: StentorError) => {
       // The earlier upload may have expired.
-      if (!stored.id || error.retryable || signal.aborted) throw error;
+      if (!earlier || error.retryable || signal.aborted) throw error;
       return attempt();
     });
     await this.#save([[file, { ...stored, id, isComplete: true }]]);
     return id;
+  }
+
+  /** An upload that is not sent expires after a day. */
+  async #exists(conversation: string, id: string, signal: AbortSignal): Promise<boolean> {
+    const { client } = this.context;
+    const transfer = new Transfer(client, { signal, retryMs: Infinity });
+    try {
+      const { files } = await transfer.retry(() => client.call(Files.method.get, { conversation, ids: [id] }));
+      // A replica can be behind.
+      if (!files.length) await transfer.retry(() => transfer.request("HEAD", pathOf(conversation, id)));
+      return true;
+    } catch (error) {
+      if ((error as StentorError).reason === "UNKNOWN_FILE") return false;
+      throw error;
+    }
   }
 
   /** The server has lost these uploads, so a repeat must start them again. */
@@ -86,7 +105,7 @@ export class Uploads {
   /** Removes the old files that no pending send names. */
   async sweep(): Promise<void> {
     const old = [...(await this.#files)].filter(([, { storedMs }]) => storedMs + KEPT_MS < Date.now());
-    const needed = new Set(this.context.client.pending.flatMap(({ files }) => files));
+    const needed = new Set([...this.context.sends.values()].flatMap(({ send }) => send.files));
     await this.remove(old.map(([file]) => file).filter((file) => !needed.has(file)));
   }
 
@@ -94,6 +113,7 @@ export class Uploads {
     await this.#files;
     this.#isClosed = true;
     await this.#saved;
+    if (this.erasesOnClose) await eraseUploads(this.context.name).catch(() => {});
     this.#store?.close();
   }
 

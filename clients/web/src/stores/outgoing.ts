@@ -62,7 +62,7 @@ export class OutgoingStore {
   readonly delete = (request: ChangeFields<"delete">): Promise<Sent> => this.#queue("delete", request);
   readonly react = (request: ChangeFields<"react">): Promise<Sent> => this.#queue("react", request);
 
-  /** Adds a send with its response, such as a refused one that the application has kept over a reload. */
+  /** Adds a send with its response, such as a refused one that the application has kept over a reload. It can be a refused change. */
   add(outgoing: Outgoing): void {
     const { conversation } = outgoing.send;
     this.#answered.set(conversation, [...(this.#answered.get(conversation) ?? []), outgoing]);
@@ -116,13 +116,13 @@ export class OutgoingStore {
     cell.set(
       stable(
         cell.getSnapshot(),
-        all.filter(({ send }) => !this.#changeOf(send)),
+        all.filter(({ send, refusal }) => refusal || !this.#changeOf(send)),
       ),
     );
     changes.set(
       stable(
         changes.getSnapshot(),
-        all.flatMap(({ send }) => this.#changeOf(send) ?? []),
+        all.flatMap(({ send, refusal }) => (!refusal && this.#changeOf(send)) || []),
       ),
     );
   }

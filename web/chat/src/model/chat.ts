@@ -255,8 +255,12 @@ export class Chat {
     client.on("view", ({ conversation, view }) => this.#rooms.get(conversation)?.draft.told(view?.draft ?? ""));
     client.on("answered", (send, answer) => {
       if (!(answer instanceof StentorError) || this.isSignedOut.value || answer.reason === "CANCELLED") return;
-      if (changeOf(send)) return this.report(answer);
+      const change = changeOf(send);
+      if (change) this.report(answer);
+      if (change && change.type !== "edit") return;
       const room = this.room(send.conversation);
+      // The SDK's store drops a refused change, but an edit has a text of the user.
+      if (change) stores.outgoing.add({ send, refusal: answer });
       room.outcomes.keep(send, answer);
       if (GONE.includes(answer.reason ?? "")) this.#tellRemoval(room);
     });

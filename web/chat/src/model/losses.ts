@@ -62,7 +62,8 @@ function hasKeys(account: string): Promise<boolean> {
 
 async function hasUnsent(account: string): Promise<boolean> {
   const hasText = hasNote(account, REFUSED) || hasNote(account, "draft");
-  return hasText || (await hasUnsaved(account)) || hasRow(databaseOf(account), "send/");
+  const database = databaseOf(account);
+  return hasText || (await hasUnsaved(account)) || (await hasRow(database, "send/")) || hasRow(database, "outbox/");
 }
 
 /** Whether a database of the SDK has a key with this prefix. One that fails or does not respond may have it. */

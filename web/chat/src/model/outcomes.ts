@@ -4,7 +4,15 @@
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { base64Decode, base64Encode } from "@bufbuild/protobuf/wire";
 import type { ReadonlySignal } from "@preact/signals";
-import { type Message, type Outgoing, type OutgoingStore, type Send, SendSchema } from "@stentor/client";
+import {
+  changeOf,
+  EventKind,
+  type Message,
+  type Outgoing,
+  type OutgoingStore,
+  type Send,
+  SendSchema,
+} from "@stentor/client";
 import { lastingNote } from "./lasting.js";
 import { mirror } from "./mirror.js";
 
@@ -13,6 +21,14 @@ type Refusal = NonNullable<Outcome["refusal"]>;
 
 /** The first name of the notes. The conversation and the client id follow. */
 export const REFUSED = "refused";
+
+/** What a send shows. A refused edit shows as a message with its new text. */
+export function shownAs(send: Send): Send {
+  const change = changeOf(send);
+  if (change?.type !== "edit") return send;
+  const { text, entities } = change.request;
+  return { ...send, kind: EventKind.MESSAGE, contentType: "", body: new Uint8Array(), text, entities };
+}
 
 export class Outcomes {
   readonly all: ReadonlySignal<readonly Outcome[]>;

@@ -150,9 +150,13 @@ function submit(pane: Pane, draft: Draft): void {
     pane.task.value = undefined;
   } else {
     pane.task.value = undefined;
-    // An edit replaces all custom fields. The chat reports a refusal, and the text returns to the box.
+    const clientId = crypto.randomUUID();
+    const isKept = (): boolean => room.outcomes.refused.some(({ send }) => send.clientId === clientId);
+    // An edit replaces all custom fields. A refused one stays below the messages; one that was never queued returns to the box.
     room.chat.stores.outgoing
-      .edit({ conversation: room.id, seq: task.event.seq, fields: task.event.fields, ...words })
-      .catch(() => (pane.task.value ??= task));
+      .edit({ conversation: room.id, seq: task.event.seq, clientId, fields: task.event.fields, ...words })
+      .catch(() => {
+        if (!isKept()) pane.task.value ??= task;
+      });
   }
 }

@@ -13,7 +13,7 @@ import {
   Relation,
 } from "@stentor/client";
 import type { VNode } from "preact";
-import type { Outcome } from "../model/outcomes.js";
+import { type Outcome, shownAs } from "../model/outcomes.js";
 import { mentions, type Room } from "../model/room.js";
 import { clock } from "../text/time.js";
 import { sentence, summary } from "../text/words.js";
@@ -181,7 +181,7 @@ export function Happening({ room, event }: { room: Room; event: Event }): VNode 
 
 /** A send of this device that is no event: not yet, or since it was refused. */
 export function Outgoing({ room, send, refusal }: Outcome & { room: Room }): VNode {
-  const { kind, contentType, entities, text, body } = send;
+  const { kind, contentType, entities, text, body } = shownAs(send);
   const content: Event["content"] = text ? { case: "text", value: text } : { case: "body", value: body };
   const event = create(EventSchema, {
     kind: kind || EventKind.MESSAGE,

@@ -3,6 +3,7 @@
 import type { Send } from "@stentor/client";
 import type { VNode } from "preact";
 import type { Chat } from "../../model/chat.js";
+import { shownAs } from "../../model/outcomes.js";
 import { t } from "../../texts/index.js";
 import { Dialog } from "../parts.js";
 import "../../styles/composer.css";
@@ -21,6 +22,10 @@ export function Unsent({ text, onDiscard }: { text: string; onDiscard: () => voi
   );
 }
 
+function textOf({ text, files, body }: Send): string {
+  return text || (files.length ? t.core.files(files.length) : new TextDecoder().decode(body));
+}
+
 /** The refused messages of a conversation that the user is no longer in. Those that are not discarded show again after a reload. */
 export function LostMessages({ chat }: { chat: Chat }): VNode | null {
   const room = chat.lost.value.find(({ outcomes }) => outcomes.refused.length);
@@ -36,13 +41,7 @@ export function LostMessages({ chat }: { chat: Chat }): VNode | null {
     <Dialog key={room.id} title={t.composer.unsent} onClose={close}>
       <p>{t.composer.unsentIn(room.title)}</p>
       {room.outcomes.refused.map(({ send }) => (
-        <Unsent
-          key={send.clientId}
-          text={
-            send.text || (send.files.length ? t.core.files(send.files.length) : new TextDecoder().decode(send.body))
-          }
-          onDiscard={() => discard(send)}
-        />
+        <Unsent key={send.clientId} text={textOf(shownAs(send))} onDiscard={() => discard(send)} />
       ))}
     </Dialog>
   );
