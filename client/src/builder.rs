@@ -49,6 +49,8 @@ pub struct Builder {
     on_failure: Option<OnFailure>,
     host: Host,
     quic_only: bool,
+    saves_battery: bool,
+    inbox_fields: bool,
     #[cfg(feature = "store")]
     pub(crate) store: store::Options,
     #[cfg(feature = "store")]
@@ -89,6 +91,8 @@ impl Builder {
             on_failure: None,
             host: Host::real(),
             quic_only: false,
+            saves_battery: false,
+            inbox_fields: false,
             #[cfg(feature = "store")]
             store: store::Options::default(),
             #[cfg(feature = "store")]
@@ -127,8 +131,9 @@ impl Builder {
         self
     }
 
-    /// Sets a callback that supplies a token before each connection. When a token expires, the gateway closes the connection
-    /// and the client reconnects with a new one. An error from the callback counts as a failed connection attempt.
+    /// Sets a callback that supplies a token before each connection, and a minute before a token expires. The connection then
+    /// continues with the new one; with a gateway of 0.3.0, the client reconnects. An error from the callback counts as a
+    /// failed connection attempt.
     pub fn token_source<F, T>(mut self, source: F) -> Self
     where
         F: Fn() -> T + Send + Sync + 'static,
@@ -182,6 +187,33 @@ impl Builder {
     /// [`Incoming::CursorsMoved`](crate::Incoming::CursorsMoved).
     pub fn follow_reads(mut self) -> Self {
         self.config.with_read_positions = true;
+        self
+    }
+
+    /// With [`Builder::follow_all`]: a conversation in which the device has no cursor starts at its head, so a new device
+    /// downloads no history. [`Incoming::HistorySkipped`](crate::Incoming::HistorySkipped) reports that.
+    pub fn skip_history(mut self) -> Self {
+        self.config.skip_history = true;
+        self
+    }
+
+    /// A stream that is more than this many events behind at a connection starts at its head, with
+    /// [`Incoming::HistorySkipped`](crate::Incoming::HistorySkipped).
+    pub fn max_backlog(mut self, events: u64) -> Self {
+        self.config.max_backlog = Some(events);
+        self
+    }
+
+    /// Includes the conversations' custom fields in [`Client::inbox`], and keeps them current in the device store.
+    pub fn inbox_fields(mut self) -> Self {
+        self.inbox_fields = true;
+        self
+    }
+
+    /// Probes the gateway only while a send or call waits, also in the foreground. Over QUIC, an idle client then sends at most
+    /// 12 packets a minute, and a send finds a dead gateway within 5 s.
+    pub fn save_battery(mut self) -> Self {
+        self.saves_battery = true;
         self
     }
 
@@ -298,8 +330,9 @@ impl Builder {
         let (commands, receiver) = mpsc::channel::<Command>(COMMANDS);
         let cursors = self.cursors;
         #[cfg(feature = "store")]
-        let (store, tap) =
-            Store::start(self.store, self.layer, &shared, &commands, self.request_timeout).await?.unzip();
+        let options = self.store.loading(self.config.max_backlog, self.inbox_fields);
+        #[cfg(feature = "store")]
+        let (store, tap) = Store::start(options, self.layer, &shared, &commands, self.request_timeout).await?.unzip();
         #[cfg(feature = "store")]
         let cursors = cursors.or_else(|| store.as_ref()?.cursors());
         let cursors = cursors.unwrap_or_else(|| Arc::new(MemoryCursors::new()));
@@ -309,8 +342,12 @@ impl Builder {
         #[cfg(feature = "encryption")]
         let transfers = transfers.with_layer(store.as_ref().and_then(|store| store.layer.as_ref()).map(Arc::downgrade));
         let mut driver = Driver::new(self.config, dialer, self.token, cursors, Arc::clone(&shared), receiver, first);
+        driver.saves_battery = self.saves_battery;
         #[cfg(feature = "store")]
-        driver.tap_into(tap);
+        {
+            driver.tap_into(tap);
+            store.iter().for_each(|store| store.set_transfers(&transfers));
+        }
         for (conversation, from) in &self.streams {
             driver.subscribe(conversation, *from)?;
         }
@@ -321,6 +358,7 @@ impl Builder {
             window_sends: self.window as u32,
             request_timeout: self.request_timeout,
             transfers,
+            inbox_fields: self.inbox_fields,
             #[cfg(feature = "store")]
             store,
             #[cfg(feature = "store")]

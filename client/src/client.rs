@@ -27,6 +27,8 @@ pub struct Client {
     pub(crate) window_sends: u32,
     pub(crate) request_timeout: Duration,
     pub(crate) transfers: crate::files::Transfers,
+    /// See [`Builder::inbox_fields`].
+    pub(crate) inbox_fields: bool,
     #[cfg(feature = "store")]
     pub(crate) store: Option<Arc<crate::store::Store>>,
     /// Only the store answers calls.
@@ -49,6 +51,11 @@ enum Answer {
 }
 
 impl SendHandle {
+    #[cfg(feature = "store")]
+    pub(crate) fn of_outbox(answer: oneshot::Receiver<crate::store::Outcome>, client_id: Option<ClientId>) -> Self {
+        Self { answer: Answer::Outbox(answer), client_id }
+    }
+
     /// The client id that the event will have: the message's own, or the one that a device store has given it.
     pub fn client_id(&self) -> Option<&ClientId> {
         self.client_id.as_ref()
@@ -116,12 +123,21 @@ impl Client {
         options: SendOptions,
         extras: crate::Extras,
     ) -> Result<SendHandle> {
+        self.queue(conversation, self.checked_send(message, options, extras)?).await
+    }
+
+    pub(crate) fn checked_send(
+        &self,
+        message: Message,
+        options: SendOptions,
+        extras: crate::Extras,
+    ) -> Result<v1::Send> {
         let SendOptions { reply_to, entities, vanish_after, vanish_from_read } = options;
         let entities = checked(entities, &message)?;
         let crate::Extras { fields, silent, system, files } = extras;
         stentor_engine::fields::check(&fields, &entities).map_err(|refusal| ClientError::Refused(refusal.into()))?;
         let (reply_to, vanish_after_ms) = (reply_to.map_or(0, |seq| seq.0), access::ms(vanish_after));
-        let send = v1::Send {
+        Ok(v1::Send {
             reply_to,
             entities,
             vanish_after_ms,
@@ -131,8 +147,7 @@ impl Client {
             system,
             files,
             ..self.made(message)
-        };
-        self.queue(conversation, send).await
+        })
     }
 
     fn made(&self, message: Message) -> v1::Send {
@@ -150,9 +165,7 @@ impl Client {
         #[cfg(feature = "store")]
         if let Some(store) = &self.store {
             let window = if store.is_durable() { None } else { Some(slot().await.map_err(|_| self.over())?) };
-            let (reply, answer) = oneshot::channel();
-            let client_id = Box::pin(store.queue(conversation, send, reply, window)).await?;
-            return Ok(SendHandle { answer: Answer::Outbox(answer), client_id });
+            return Box::pin(store.queue(conversation, send, None, window)).await;
         }
         let window = Some(slot().await.map_err(|_| self.over())?);
         let client_id = (!send.client_id.is_empty()).then(|| ClientId::new(&send.client_id).ok()).flatten();
@@ -193,7 +206,7 @@ impl Client {
 
     /// Sets whether the application is in the foreground; the default is false. In the foreground, the client detects a dead
     /// gateway within 3 s, at the cost of one packet per second on an idle connection. In the background and over WebSocket,
-    /// that takes up to 8 s while a send or call waits, and otherwise up to 40 s.
+    /// that takes up to 8 s while a send or call waits, and otherwise up to 40 s. See also [`Builder::save_battery`].
     /// A user whose devices are all in the background is shown as away.
     pub fn set_foreground(&self, is_foreground: bool) {
         self.shared.set_foreground(is_foreground);

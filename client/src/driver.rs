@@ -2,8 +2,10 @@
 //! outputs. The session makes all decisions. Except while closing, the task never waits for one source while another is
 //! ready.
 
+mod liveness;
 mod outputs;
 mod reconnect;
+mod renewal;
 
 use std::{collections::BTreeSet, pin::pin, sync::Arc, time::Duration};
 
@@ -92,6 +94,11 @@ pub(crate) struct Driver {
     answered: usize,
     /// Checks the gateway's liveness while in the foreground.
     vigil: Option<Vigil>,
+    /// See [`crate::Builder::save_battery`].
+    pub(crate) saves_battery: bool,
+    /// When the connection's token expires; `None` if it cannot be renewed.
+    token_expires_ms: Option<u64>,
+    renewal: Option<renewal::Renewal>,
     /// A connection attempt to another gateway, while the current one drains.
     dialing: Option<Dialing>,
     /// The result of that attempt.
@@ -133,6 +140,9 @@ impl Driver {
             welcomed: None,
             answered: 0,
             vigil: None,
+            saves_battery: false,
+            token_expires_ms: None,
+            renewal: None,
             dialing: None,
             next: None,
         }
@@ -140,6 +150,7 @@ impl Driver {
 
     fn begin_connection(&mut self, link: &mut Link, token: &str) {
         (self.leaving, self.welcomed, self.vigil) = (false, None, None);
+        self.token_expires_ms = self.token.gives_fresh_ones().then(|| crate::token::expires_ms(token)).flatten();
         link.reader.set_max_frame_bytes(limits::MAX_CLIENT_FRAME_BYTES);
         self.session.connected(self.now(), token, &self.nonce);
         if link.is_websocket() {
@@ -207,6 +218,7 @@ impl Driver {
                 Some(dialed) = OptionFuture::from(self.dialing.as_mut()), if self.dialing.is_some() => {
                     self.found(dialed);
                 }
+                Some(next) = OptionFuture::from(self.renewal.as_mut()), if self.renewal.is_some() => self.renew(next),
                 () = self.shared.wake.notified() => {}
                 () = &mut timer => {}
             }
@@ -216,20 +228,6 @@ impl Driver {
                 return self.ending(violation.to_string());
             }
         }
-    }
-
-    /// In the foreground, and while a response is overdue, checks that packets arrive. Returns false if the gateway is silent.
-    fn is_there(&mut self, link: &Link) -> bool {
-        if !self.shared.is_foreground() && self.session.overdue_at().is_none_or(|at| self.now() < at) {
-            self.vigil = None;
-            return true;
-        }
-        let now = self.now();
-        if self.vigil.is_some_and(|vigil| now < vigil.due()) {
-            return true;
-        }
-        let Some((packets, round_trip)) = link.probe() else { return true };
-        self.vigil.get_or_insert_default().look(now, packets, round_trip.as_millis() as u64)
     }
 
     /// Handles one frame and any others that are already buffered.
@@ -407,9 +405,7 @@ impl Driver {
 
     fn deadline(&self) -> Instant {
         let session = self.session.deadline().map(|ms| self.began + Duration::from_millis(ms));
-        let overdue = || self.session.overdue_at().filter(|at| *at > self.now());
-        let vigil =
-            self.vigil.map(|vigil| vigil.due()).or_else(overdue).map(|at| self.began + Duration::from_millis(at));
+        let vigil = self.next_probe().map(|at| self.began + Duration::from_millis(at));
         let due = [session, vigil, self.due()].into_iter().flatten().min();
         due.unwrap_or_else(|| Instant::now() + Duration::from_secs(3_600))
     }

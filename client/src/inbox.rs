@@ -41,7 +41,8 @@ impl Client {
     /// Lists a page of the user's conversations by last activity, without the archived ones. `after` is empty for the first
     /// page, and otherwise the `next` of the previous page. A `limit` of 0 means 50.
     pub async fn inbox(&self, after: &str, limit: u32) -> Result<rpc::InboxResponse> {
-        self.call::<conversations::Inbox>(rpc::InboxRequest { after: after.into(), limit, ..default() }).await
+        let request = rpc::InboxRequest { after: after.into(), limit, with_fields: self.inbox_fields, ..default() };
+        self.call::<conversations::Inbox>(request).await
     }
 
     /// Counts the user's unread conversations and messages, without muted, archived and hidden conversations.

@@ -159,6 +159,16 @@ pub enum Incoming {
         /// The stream continues after this seq.
         upto: Seq,
     },
+    /// A stream has started at its head, because of [`Builder::skip_history`](crate::Builder::skip_history) or
+    /// [`Builder::max_backlog`](crate::Builder::max_backlog). History has the events that were left out. Pass `upto` to
+    /// [`Client::delivered`](crate::Client::delivered), so that the next connection continues from here.
+    #[non_exhaustive]
+    HistorySkipped {
+        /// The conversation.
+        conversation: ConversationId,
+        /// The stream continues after this seq.
+        upto: Seq,
+    },
     /// The audience of an open live room, at most once per second. A hint.
     #[non_exhaustive]
     Viewers {

@@ -38,19 +38,23 @@ impl Client {
     /// # Errors
     /// `NOT_A_PARTICIPANT` for a private conversation, and `BANNED`.
     pub async fn live_room(&self, conversation: &ConversationId, options: TimelineOptions) -> Result<Timeline> {
+        Ok(self.timeline(conversation, options).of_room(self.open_room(conversation).await?))
+    }
+
+    pub(crate) async fn open_room(&self, conversation: &ConversationId) -> Result<OpenRoom> {
         let show = v1::ShowRequest { conversation: conversation.to_string(), linearizable: false };
         let shown = self.request::<conversations::Show>(show).await?;
         let view_after = (shown.role() == v1::Role::Unspecified).then_some(Seq(shown.head));
         let (reply, done) = oneshot::channel();
         self.command(Command::OpenRoom { conversation: conversation.clone(), view_after, reply }).await?;
         done.await.map_err(|_| self.over())??;
-        Ok(self.timeline(conversation, options).of_room(OpenRoom {
+        Ok(OpenRoom {
             conversation: conversation.clone(),
             commands: self.commands.clone(),
             runtime: tokio::runtime::Handle::current(),
             viewers: shown.viewers,
             applause: [0; APPLAUSE_COUNTERS],
-        }))
+        })
     }
 
     /// Adds one to a counter of applause in an open live room. The application chooses a picture for each `reaction`. Applause

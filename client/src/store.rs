@@ -13,10 +13,12 @@
 //! # Ok(()) }
 //! ```
 
+mod actions;
 mod calls;
 mod cursors;
 mod db;
 mod events;
+mod folded;
 mod history;
 mod inbox;
 mod keeper;
@@ -27,7 +29,7 @@ mod sender;
 
 use std::{
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
@@ -38,7 +40,10 @@ use stentor_proto::{
 };
 use tokio::sync::{Notify, mpsc, watch};
 
-pub use self::outbox::PendingSend;
+pub use self::{
+    actions::{LocalFile, MessageChange, PendingChange},
+    outbox::PendingSend,
+};
 pub(crate) use self::{calls::not_stored, outbox::Outcome};
 use self::{
     cursors::Cursors,
@@ -51,6 +56,7 @@ use self::{
 use crate::{
     Builder, Client, ClientError, CursorStore, Incoming, StoreError,
     error::Result,
+    files::Transfers,
     rpc::{self, default},
     shared::{Command, Reply, Shared},
 };
@@ -67,6 +73,15 @@ pub(crate) struct Options {
     /// See [`Builder::key_store`].
     keys_only: bool,
     cache_bytes: Option<u64>,
+    max_backlog: Option<u64>,
+    inbox_fields: bool,
+}
+
+impl Options {
+    /// Adds [`Builder::max_backlog`] and [`Builder::inbox_fields`].
+    pub(crate) fn loading(self, max_backlog: Option<u64>, inbox_fields: bool) -> Self {
+        Self { max_backlog, inbox_fields, ..self }
+    }
 }
 
 impl Builder {
@@ -107,6 +122,10 @@ pub(crate) struct Store {
     /// False for [`Builder::key_store`].
     is_full: bool,
     cache_bytes: u64,
+    max_backlog: Option<u64>,
+    inbox_fields: bool,
+    /// For the files of queued messages.
+    transfers: OnceLock<Transfers>,
     cursors: Arc<Cursors>,
     outbox: Outbox,
     /// The cache has changed; one for each loop of the keeper.
@@ -155,11 +174,18 @@ impl Store {
             wire,
             is_full,
             cache_bytes: options.cache_bytes.unwrap_or(CACHE_BYTES),
+            max_backlog: options.max_backlog,
+            inbox_fields: options.inbox_fields,
+            transfers: OnceLock::new(),
             cursors: Arc::new(cursors),
             outbox,
             changed: Default::default(),
         });
         Ok(Some((Arc::clone(&store), Tap::start(store, received, welcomes))))
+    }
+
+    pub(crate) fn set_transfers(&self, transfers: &Transfers) {
+        let _ = self.transfers.set(transfers.clone());
     }
 
     /// The store as a cursor store, unless it holds only keys.
@@ -227,7 +253,7 @@ impl Store {
         }
     }
 
-    /// Repeats a read until it has a final result.
+    /// Repeats a read, or a call with an idempotency key, until it has a final result.
     async fn ask<M: stentor_proto::method::Method>(
         &self,
         request: M::Request,

@@ -2,15 +2,16 @@
 //! with edits, deletions, reactions, pins and votes applied. Its size is bounded: loading at one end drops events at the other.
 
 mod line;
+mod page;
 
 use std::collections::BTreeSet;
 
 use stentor_proto::{ids::key_crc, method::messages, v1};
 
-use self::line::Line;
+use self::{line::Line, page::Page};
 use crate::{
-    About, Client, ConversationId, Event, EventKind, Hidden, HiddenReason, Incoming, Item, Seq, StampMs,
-    conversations::verify, error::Result, live::OpenRoom, rpc::default,
+    About, Client, ConversationId, Event, EventKind, Hidden, HiddenReason, Incoming, Item, Seq, StampMs, error::Result,
+    live::OpenRoom, rpc::default,
 };
 
 /// The settings of a [`Timeline`]. Start from `default()` and assign the fields that you need.
@@ -23,11 +24,16 @@ pub struct TimelineOptions {
     pub page_size: u32,
     /// The items in the window, by default 150.
     pub max_items: usize,
+    /// A load counts only messages, so that joins cannot fill it, and the server leaves out reactions and edits, whose effect
+    /// the messages show. Set it for a screen.
+    pub folded: bool,
+    /// With `folded`, and without `thread`: leaves out the replies that stay in their thread.
+    pub without_thread_replies: bool,
 }
 
 impl Default for TimelineOptions {
     fn default() -> Self {
-        Self { thread: None, page_size: 30, max_items: 150 }
+        Self { thread: None, page_size: 30, max_items: 150, folded: false, without_thread_replies: false }
     }
 }
 
@@ -85,21 +91,14 @@ struct Window {
     is_live_room: bool,
 }
 
-/// Lines of history, and the seqs that they stand for.
-#[derive(Debug, Default)]
-struct Page {
-    lines: Vec<Line>,
-    /// `None` if it had no item.
-    span: Option<(u64, u64)>,
-    head: u64,
-    more: bool,
-}
-
 impl Client {
     /// Creates an empty timeline. [`Timeline::latest`] or [`Timeline::around`] fills it.
     pub fn timeline(&self, conversation: &ConversationId, options: TimelineOptions) -> Timeline {
         let page_size = options.page_size.max(1);
-        let options = TimelineOptions { page_size, max_items: options.max_items.max(page_size as usize), ..options };
+        let folded = options.folded && options.thread.is_none();
+        let (max_items, without_thread_replies) =
+            (options.max_items.max(page_size as usize), folded && options.without_thread_replies);
+        let options = TimelineOptions { page_size, max_items, folded, without_thread_replies, ..options };
         Timeline {
             client: self.clone(),
             conversation: conversation.clone(),
@@ -113,6 +112,21 @@ impl Timeline {
     pub(crate) fn of_room(mut self, room: OpenRoom) -> Self {
         (self.room, self.window.is_live_room) = (Some(room), true);
         self
+    }
+
+    /// Continues with another client of the same user, as after the first one was closed while an app was suspended. The
+    /// window stays, and the next [`Timeline::refresh`] reads it again.
+    ///
+    /// # Errors
+    /// If a live room cannot be opened again. The call can be repeated.
+    pub async fn set_client(&mut self, client: &Client) -> Result<()> {
+        (self.client, self.window.is_stale) = (client.clone(), true);
+        self.vanish();
+        if let Some(old) = &self.room {
+            let applause = old.applause;
+            self.room.insert(client.open_room(&self.conversation).await?).applause = applause;
+        }
+        Ok(())
     }
 
     /// About how many connections follow a room of [`Client::live_room`]; otherwise 0.
@@ -171,6 +185,9 @@ impl Timeline {
                 window.live(item.clone(), user)
             }
             Incoming::Skipped { conversation, upto } if *conversation == self.conversation => window.skip(upto.0),
+            Incoming::HistorySkipped { conversation, upto } if *conversation == self.conversation => {
+                (window.head, window.is_stale) = (window.head.max(upto.0), window.is_stale || upto.0 > window.seen);
+            }
             Incoming::Viewers { conversation, count, applause } if *conversation == self.conversation => {
                 let Some(room) = &mut self.room else { return false };
                 room.viewers = *count;
@@ -229,11 +246,11 @@ impl Timeline {
         self.vanish();
         if self.window.is_loaded && self.window.is_stale {
             let Window { has_newer, stays, to, .. } = self.window;
-            let wanted = self.window.lines.len().max(self.window.options.page_size as usize);
+            let wanted = self.window.counted(&self.window.lines).max(self.window.options.page_size as usize);
             self.replace((has_newer || stays).then_some(to + 1), wanted).await?;
         }
         while let Some(&seq) = self.window.recount.first() {
-            let page = self.read(Some(seq - 1), None, 1, 0).await?;
+            let page = self.read(Some(seq - 1), None, 1, &default()).await?;
             self.window.recounted(seq, page);
         }
         self.vanish();
@@ -278,72 +295,55 @@ impl Timeline {
         Ok(())
     }
 
-    /// Reads pages until it has `wanted` lines. A failure after the first page ends the load there.
+    /// Reads pages until `wanted` lines count. A failure after the first page ends the load there.
     async fn scan(&self, after: Option<u64>, before: Option<u64>, wanted: usize) -> Result<Page> {
-        let thread = self.window.options.thread.map_or(0, |seq| seq.0);
-        let mut all = self.read(after, before, wanted, thread).await?;
+        let (options, is_forward) = (&self.window.options, after.is_some());
+        let max_lines = if options.folded { options.max_items } else { wanted };
+        let mut all = self.read(after, before, wanted, options).await?;
         for pages in 1..SCAN_PAGES {
-            let Some((first, last)) = all.span.filter(|_| all.more && all.lines.len() < wanted) else { break };
-            let limit = (wanted - all.lines.len()) << (2 * pages);
-            let Ok(page) = self.read(after.map(|_| last), after.is_none().then_some(first), limit, thread).await else {
-                break;
-            };
-            all.join(page, after.is_some(), wanted);
+            let missing = wanted.saturating_sub(self.window.counted(&all.lines));
+            let is_short = all.more && missing > 0 && all.lines.len() < max_lines;
+            let Some((first, last)) = all.span.filter(|_| is_short) else { break };
+            let (after, before) = (after.map(|_| last), (!is_forward).then_some(first));
+            let Ok(page) = self.read(after, before, missing << (2 * pages), options).await else { break };
+            all.join(page, is_forward, max_lines);
+        }
+        if options.folded {
+            all.keep_messages(is_forward, wanted, max_lines);
         }
         Ok(all)
     }
 
-    async fn read(&self, after_seq: Option<u64>, before_seq: Option<u64>, limit: usize, thread: u64) -> Result<Page> {
+    async fn read(&self, after: Option<u64>, before: Option<u64>, limit: usize, of: &TimelineOptions) -> Result<Page> {
         let request = v1::HistoryRequest {
             conversation: self.conversation.to_string(),
-            after_seq,
-            before_seq,
+            after_seq: after,
+            before_seq: before,
             limit: limit.try_into().unwrap_or(u32::MAX),
             at_least_seq: self.window.head,
             with_deleted: true,
             with_erasures: true,
-            thread,
+            thread: of.thread.map_or(0, |seq| seq.0),
+            folded: of.folded,
+            without_thread_replies: of.without_thread_replies,
             ..default()
         };
         let response = self.client.request::<messages::History>(request).await?;
         let app = self.client.identity().map_or("", |identity| identity.app.as_str());
-        Page::of(response, key_crc(app.as_bytes(), self.conversation.as_str().as_bytes()), after_seq, thread == 0)
-    }
-}
-
-impl Page {
-    fn of(response: v1::HistoryResponse, crc: u32, after: Option<u64>, is_dense: bool) -> Result<Self> {
-        let counted = line::counted(&response);
-        let page = verify(response, crc, after.map(Seq), is_dense)?;
-        let mut lines: Vec<_> = page.items.into_iter().map(|item| Line::loaded(item, page.head.0, &counted)).collect();
-        let span = lines.first().zip(lines.last()).map(|(first, last)| (first.first(), last.last()));
-        lines.retain(Line::is_shown);
-        Ok(Self { lines, span, head: page.head.0, more: page.more })
-    }
-
-    /// Adds the lines of the next page, up to `wanted` in all.
-    fn join(&mut self, mut next: Self, is_forward: bool, wanted: usize) {
-        let (Some((first, last)), Some(mut span)) = (self.span, next.span) else {
-            self.more = false;
-            return;
-        };
-        let surplus = (self.lines.len() + next.lines.len()).saturating_sub(wanted);
-        self.more = next.more || surplus > 0;
-        if is_forward {
-            let dropped = next.lines.drain(next.lines.len() - surplus..).next();
-            span.1 = dropped.map_or(span.1, |line| line.first() - 1);
-            self.lines.append(&mut next.lines);
-            (self.span, self.head) = (Some((first, span.1)), next.head);
-        } else {
-            let dropped = next.lines.drain(..surplus).next_back();
-            span.0 = dropped.map_or(span.0, |line| line.last() + 1);
-            self.lines.splice(..0, next.lines);
-            self.span = Some((span.0, last));
-        }
+        let crc = key_crc(app.as_bytes(), self.conversation.as_str().as_bytes());
+        let mut page = Page::of(response, crc, after, of.thread.is_none())?;
+        // The store and an older server return them anyway, and no server knows the fields of an encrypted reply.
+        page.lines.retain(|line| !of.without_thread_replies || !line.stays_in_thread());
+        Ok(page)
     }
 }
 
 impl Window {
+    /// The lines that count towards a load.
+    fn counted(&self, lines: &[Line]) -> usize {
+        lines.iter().filter(|line| !self.options.folded || line.is_message()).count()
+    }
+
     fn replace(&mut self, page: Page, before: Option<u64>) {
         self.begin_with(&page);
         self.has_newer = before.is_some_and(|before| before <= page.head);
@@ -413,7 +413,8 @@ impl Window {
             return;
         }
         let is_reply = |thread| line.event().is_some_and(|event| event.about == Some(About::Reply(thread)));
-        let belongs = line.is_shown() && self.options.thread.is_none_or(is_reply);
+        let is_left_out = self.options.without_thread_replies && line.stays_in_thread();
+        let belongs = line.is_shown() && !is_left_out && self.options.thread.is_none_or(is_reply);
         self.has_newer = belongs && self.stays && self.lines.len() >= self.options.max_items;
         if !self.has_newer {
             self.to = seq;

@@ -3,6 +3,7 @@
 
 use std::{pin::Pin, sync::Arc, time::Duration};
 
+use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use tokio::time::timeout;
 
 /// The timeout of the token callback. It is below the 10 s that a gateway waits for `Hello` on a new connection.
@@ -41,4 +42,11 @@ impl TokenSource {
             },
         }
     }
+}
+
+/// The claim `exp` of a JWT, in ms. The token is not verified.
+pub(crate) fn expires_ms(token: &str) -> Option<u64> {
+    let claims = BASE64_URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?;
+    let seconds = serde_json::from_slice::<serde_json::Value>(&claims).ok()?.get("exp")?.as_f64()?;
+    Some((seconds as u64).saturating_mul(1_000))
 }

@@ -39,6 +39,7 @@ mod message;
 mod node;
 mod offline;
 mod outage;
+mod phone;
 mod profiles;
 mod push;
 mod quarantine;

@@ -45,6 +45,9 @@ impl Driver {
                 self.batch.push((crate::live::viewed(conversation, step), credit_bytes));
             }
             Output::Skipped { conversation, upto } => self.batch.push((Incoming::Skipped { conversation, upto }, 0)),
+            Output::HistorySkipped { conversation, upto } => {
+                self.notify(Incoming::HistorySkipped { conversation, upto })
+            }
             Output::Viewers { conversation, count, applause } => {
                 self.batch.push((Incoming::Viewers { conversation, count, applause }, 0));
             }
@@ -142,6 +145,8 @@ impl Driver {
             #[cfg(feature = "store")]
             self.tap.iter().for_each(|tap| tap.online(welcome));
             self.dialer.learn(welcome.gateways.clone());
+            self.schedule_renewal(welcome.server_ms);
+            tracing::info!(gateway = welcome.gateway, "connected");
         }
         let end = match (self.first.take(), bound) {
             (None, Ok(())) => None,

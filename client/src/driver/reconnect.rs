@@ -31,6 +31,10 @@ impl Driver {
             self.tap.iter().for_each(|tap| tap.offline());
             self.session.disconnected();
             (self.dialing, self.welcomed) = (None, None);
+            if self.renewal.take().is_some() {
+                // A renewal that has not left must not replace the next connection's token.
+                self.session.forget_requests(|ticket| !ticket.is_closed());
+            }
             match end {
                 End::Closed => {
                     link.writer.finish().await;

@@ -15,6 +15,7 @@ use super::{
     Store,
     db::{Sql, Tx, message},
     events::{Log, Scope, drop_conversation},
+    folded::Ranges,
     inbox::{self, LOCAL_PAGE},
     keeper, refused,
 };
@@ -114,10 +115,11 @@ impl Read {
                 let Some(page) = response_of::<messages::History>(result).filter(|page| !page.outsider) else {
                     return Ok(());
                 };
-                Log::new(tx, scope, &it.conversation).save_page(&page, it.with_deleted && it.with_erasures)
+                Log::new(tx, scope, &it.conversation).save_page(&page, Ranges::of(it))
             }
-            Self::Inbox(_) => {
-                save_entries(tx, scope, response_of::<conversations::Inbox>(result).unwrap_or_default().entries)
+            Self::Inbox(it) => {
+                let page = response_of::<conversations::Inbox>(result).unwrap_or_default();
+                save_entries(tx, scope, page.entries, it.with_fields)
             }
             Self::List(_) => {
                 save_list(tx, scope, response_of::<conversations::List>(result).unwrap_or_default().conversations)
@@ -139,10 +141,14 @@ impl Read {
     }
 }
 
-pub(super) fn save_entries(tx: &Tx, scope: &Scope, entries: Vec<v1::InboxEntry>) -> Sql<()> {
-    entries.into_iter().try_for_each(|entry| {
+pub(super) fn save_entries(tx: &Tx, scope: &Scope, entries: Vec<v1::InboxEntry>, with_fields: bool) -> Sql<()> {
+    entries.into_iter().try_for_each(|mut entry| {
         let id = entry.conversation.as_ref().map(|it| it.conversation.clone()).unwrap_or_default();
-        Log::new(tx, scope, &id).save_entry(entry)
+        let log = Log::new(tx, scope, &id);
+        if !with_fields {
+            log.keep_fields(&mut entry)?;
+        }
+        log.save_entry(entry)
     })
 }
 

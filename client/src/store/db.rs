@@ -21,7 +21,9 @@ pub(super) type Sql<T> = rusqlite::Result<T>;
 /// "STNT", in SQLite's `application_id`.
 const APPLICATION_ID: i32 = 0x5354_4e54;
 /// SQLite's `user_version`.
-const FORMAT: i32 = 1;
+const FORMAT: i32 = 2;
+/// Migrates format 1, which release 0.3.0 writes.
+const FROM_FORMAT_1: &str = "BEGIN; ALTER TABLE outbox ADD COLUMN action BLOB; PRAGMA user_version = 2; COMMIT;";
 /// The most jobs in one transaction.
 const BATCH: usize = 256;
 /// Erased content leaves the write-ahead log after this time.
@@ -234,13 +236,15 @@ fn connect(path: &Path) -> Result<Tx, StoreError> {
     let path = path.display().to_string();
     if !is_new && id != APPLICATION_ID {
         return Err(StoreError::Damaged { path, what: FOREIGN });
-    } else if !is_new && format != FORMAT {
+    } else if !is_new && !(1..=FORMAT).contains(&format) {
         return Err(StoreError::Format { path, format: format.try_into().unwrap_or(u8::MAX) });
     }
     connection.execute_batch(SETTINGS).map_err(failed)?;
     if is_new {
         let marks = format!("PRAGMA application_id = {APPLICATION_ID}; PRAGMA user_version = {FORMAT};");
         connection.execute_batch(&format!("BEGIN; {} {marks} COMMIT;", include_str!("schema.sql"))).map_err(failed)?;
+    } else if format == 1 {
+        connection.execute_batch(FROM_FORMAT_1).map_err(failed)?;
     }
     let tx = Tx { connection, scrub_at: Cell::new(None) };
     // A crash can have come between an erasure and its scrub.

@@ -10,7 +10,10 @@ use stentor_proto::{
     v1::{self, EventHeader, EventKind, HiddenReason, Relation, item::Item},
 };
 
-use super::db::{Sql, Tx, message, unreadable};
+use super::{
+    db::{Sql, Tx, message, unreadable},
+    folded::Ranges,
+};
 
 /// The values of the column `class`; other events have 0.
 pub(super) mod class {
@@ -95,8 +98,12 @@ impl<'a> Log<'a> {
         self.tx.all(&sql, params![self.id, seq.min(MAX)], Stored::of)
     }
 
-    /// The row that covers `seq`.
+    /// The row that covers `seq`, unless that is a folded range.
     pub(super) fn row(&self, seq: u64) -> Sql<Option<Stored>> {
+        Ok(self.row_or_folded(seq)?.filter(|row| row.hidden >= 0))
+    }
+
+    pub(super) fn row_or_folded(&self, seq: u64) -> Sql<Option<Stored>> {
         Ok(self.rows("seq >= ?2 ORDER BY seq LIMIT 1", seq)?.pop().filter(|row| row.first <= seq))
     }
 
@@ -123,14 +130,19 @@ impl<'a> Log<'a> {
         self.settle(since)
     }
 
-    /// Stores a page of history. Hidden ranges are true only if the request has asked for deleted events and erasures.
-    pub(super) fn save_page(&self, page: &v1::HistoryResponse, with_hidden: bool) -> Sql<()> {
+    /// Stores a page of history.
+    pub(super) fn save_page(&self, page: &v1::HistoryResponse, ranges: Ranges) -> Sql<()> {
         self.create()?;
         let mut related: std::collections::HashMap<_, _> = page.related.iter().map(|it| (it.seq, it)).collect();
         for item in page.items.iter().filter_map(|item| item.item.as_ref()) {
             match item {
-                Item::Hidden(hidden) if with_hidden => self.hide(hidden.from, hidden.to, hidden.reason)?,
-                Item::Hidden(_) => {}
+                Item::Hidden(hidden) => match ranges {
+                    Ranges::Unusable => {}
+                    Ranges::Folded(mark) if hidden.reason() == HiddenReason::NotForYou => {
+                        self.fold(hidden.from.min(MAX), hidden.to.min(MAX - 1), mark)?;
+                    }
+                    _ => self.hide(hidden.from, hidden.to, hidden.reason)?,
+                },
                 Item::Record(record) => {
                     let event = self.decode(record)?;
                     self.put(&event.header, record, related.remove(&event.header.seq), page.head)?;
@@ -155,8 +167,8 @@ impl<'a> Log<'a> {
         let (mut seen, expired, view): (u64, u64, Option<v1::ConversationView>) = state.unwrap_or_default();
         self.hide_stored(1, expired, HiddenReason::Retention)?;
         view.map_or(Ok(()), |view| self.hide_own(&view))?;
-        let mut later =
-            self.tx.prepare_cached("SELECT first, seq FROM events WHERE conversation = ? AND seq > ? ORDER BY seq")?;
+        let sql = "SELECT first, seq FROM events WHERE conversation = ? AND seq > ? AND coalesce(hidden, 0) >= 0 ORDER BY seq";
+        let mut later = self.tx.prepare_cached(sql)?;
         let mut later = later.query(params![self.id, seen])?;
         while let Some(row) = later.next()? {
             if row.get::<_, u64>(0)? > seen + 1 {
@@ -173,7 +185,7 @@ impl<'a> Log<'a> {
     /// Stores an event, unless its row is newer or has lost its content.
     fn put(&self, header: &EventHeader, record: &[u8], related: Option<&v1::Related>, as_of: u64) -> Sql<()> {
         let seq = header.seq;
-        match self.row(seq)? {
+        match self.row_or_folded(seq)? {
             Some(Stored { record: Some(old), as_of: old_as_of, .. }) => {
                 let was_erased = record::is_erased(&old).map_err(unreadable)?;
                 if header.erased && !was_erased {
@@ -229,8 +241,9 @@ impl<'a> Log<'a> {
     }
 
     /// Removes the rows from `from` to `to`. Hidden ranges keep their parts outside.
-    fn cut(&self, from: u64, to: u64) -> Sql<()> {
-        let (low, high) = (self.row(from)?.filter(|row| row.first < from), self.row(to)?.filter(|row| row.seq > to));
+    pub(super) fn cut(&self, from: u64, to: u64) -> Sql<()> {
+        let low = self.row_or_folded(from)?.filter(|row| row.first < from);
+        let high = self.row_or_folded(to)?.filter(|row| row.seq > to);
         let last = high.as_ref().map_or(to, |row| row.seq);
         self.tx.change(
             "DELETE FROM events WHERE conversation = ? AND seq BETWEEN ? AND ?",
@@ -240,7 +253,7 @@ impl<'a> Log<'a> {
         high.map_or(Ok(()), |row| self.put_hidden(to + 1, row.seq, row.hidden))
     }
 
-    fn put_hidden(&self, from: u64, to: u64, reason: i32) -> Sql<()> {
+    pub(super) fn put_hidden(&self, from: u64, to: u64, reason: i32) -> Sql<()> {
         let sql = "INSERT INTO events (conversation, first, seq, hidden, as_of, bytes) VALUES (?1, ?2, ?3, ?4, ?3, ?5)";
         self.tx.change(sql, params![self.id, from, to, reason, ROW_BYTES]).map(drop)
     }
@@ -254,7 +267,7 @@ impl<'a> Log<'a> {
             self.tx.erased();
         }
         self.cut(from, to)?;
-        self.put_hidden(from, to, reason)?;
+        self.put_hidden(from, to, reason.max(0))?;
         self.erase_edits(from, to)
     }
 

@@ -4,14 +4,16 @@
 use std::collections::HashMap;
 
 use bytes::Bytes;
+use stentor_engine::folding::{self, Class};
 use stentor_proto::{
     record,
     v1::{self, EventHeader, HiddenReason, Relation, item::Item},
 };
 
 use super::{
-    db::Sql,
-    events::{Log, Stored, is_message},
+    db::{Sql, unreadable},
+    events::{Log, Stored, class},
+    folded,
 };
 
 /// The most items of a page.
@@ -25,7 +27,9 @@ impl Log<'_> {
     /// The response to a request, or `None` if the store does not have its first item or the request needs the server.
     pub(super) fn history(&self, request: &v1::HistoryRequest) -> Sql<Option<v1::HistoryResponse>> {
         let needs_server = request.linearizable || request.held || request.around_ms.is_some();
-        let top = self.tx.number("SELECT max(seq) FROM events WHERE conversation = ?", [self.id])?;
+        let sql =
+            "SELECT seq FROM events WHERE conversation = ? AND coalesce(hidden, 0) >= ? ORDER BY seq DESC LIMIT 1";
+        let top = self.tx.number(sql, rusqlite::params![self.id, lowest_mark(request)])?;
         let head = self.tx.number("SELECT head FROM conversations WHERE id = ?", [self.id])?;
         let (Some(top), Some(head)) = (top, head) else { return Ok(None) };
         if needs_server || request.at_least_seq > head || request.after_seq.is_some() && request.before_seq.is_some() {
@@ -35,6 +39,7 @@ impl Log<'_> {
         let mut page = v1::HistoryResponse { head: if is_newest { top } else { head }, ..Default::default() };
         let rows = match (request.seqs.is_empty(), request.thread) {
             (false, _) => self.listed(&request.seqs)?,
+            (true, 0) if is_newest && request.folded => self.newest_folded(request, top, &mut page)?,
             (true, 0) => self.range(request, top, &mut page)?,
             (true, _) => self.thread(request, &mut page)?,
         };
@@ -54,6 +59,29 @@ impl Log<'_> {
         Ok(rows.map(|rows| rows.into_iter().filter(|row| row.record.is_some()).collect()))
     }
 
+    /// The newest rows. If a gap comes before they have a message, the page ends at the newest stored message instead.
+    fn newest_folded(
+        &self,
+        request: &v1::HistoryRequest,
+        top: u64,
+        page: &mut v1::HistoryResponse,
+    ) -> Sql<Option<Vec<Stored>>> {
+        let rows = self.range(request, top, page)?;
+        let first = rows.iter().flatten().next().map_or(0, |row| row.first);
+        let message = self.last_of(class::OWN)?.max(self.last_of(class::COUNTED)?);
+        if !(1..first).contains(&message) || self.row_for(request, first - 1)?.is_some() {
+            return Ok(rows);
+        }
+        page.head = message;
+        self.range(request, message, page)
+    }
+
+    /// The row that covers `seq`, unless it is a folded range with events that the request wants.
+    fn row_for(&self, request: &v1::HistoryRequest, seq: u64) -> Sql<Option<Stored>> {
+        let row = self.row_or_folded(seq)?.filter(|row| row.hidden >= lowest_mark(request));
+        Ok(row.map(|row| if row.hidden < 0 { Stored { hidden: HiddenReason::NotForYou.into(), ..row } } else { row }))
+    }
+
     /// The consecutive rows next to the request's bound.
     fn range(
         &self,
@@ -62,11 +90,13 @@ impl Log<'_> {
         page: &mut v1::HistoryResponse,
     ) -> Sql<Option<Vec<Stored>>> {
         let limit = if request.limit == 0 { PAGE } else { request.limit.min(PAGE) } as usize;
-        let mut rows: Vec<Stored> = Vec::new();
+        let (mut rows, mut counted): (Vec<Stored>, _) = (Vec::new(), 0);
+        let has_room = |rows: &[Stored], counted| counted < limit && rows.len() < PAGE as usize;
         if let Some(after) = request.after_seq {
             let mut last = after;
-            while rows.len() < limit && last < top {
-                let Some(row) = self.row(last + 1)? else { break };
+            while has_room(&rows, counted) && last < top {
+                let Some(row) = self.row_for(request, last + 1)? else { break };
+                counted += usize::from(counts(request, &row)?);
                 let first = std::mem::replace(&mut last, row.seq) + 1;
                 rows.push(Stored { first, ..row });
             }
@@ -74,8 +104,9 @@ impl Log<'_> {
             page.newer_seq = if page.more && request.messages_only { last } else { 0 };
         } else {
             let mut last = request.before_seq.map_or(top, |before| before.saturating_sub(1).min(top));
-            while rows.len() < limit && last > 0 {
-                let Some(row) = self.row(last)? else { break };
+            while has_room(&rows, counted) && last > 0 {
+                let Some(row) = self.row_for(request, last)? else { break };
+                counted += usize::from(counts(request, &row)?);
                 let seq = std::mem::replace(&mut last, row.first.saturating_sub(1));
                 rows.push(Stored { seq, ..row });
             }
@@ -119,7 +150,9 @@ impl Log<'_> {
                     HiddenReason::Redacted.into()
                 } else if header.relation() == Relation::Erased && !request.with_erasures {
                     HiddenReason::NotForYou.into()
-                } else if request.messages_only && !is_message(&header) {
+                } else if request.messages_only
+                    && folding::class(&header, request.without_thread_replies) != Class::Message
+                {
                     return Ok(());
                 } else {
                     page.items.push(v1::Item { item: Some(Item::Record(record.clone())) });
@@ -168,6 +201,22 @@ impl Log<'_> {
         }
         Ok((related != nothing).then_some(related))
     }
+}
+
+/// The lowest value of the column `hidden` that can answer a request.
+fn lowest_mark(request: &v1::HistoryRequest) -> i32 {
+    match (request.folded, request.without_thread_replies) {
+        (false, _) => 0,
+        (true, false) => folded::CHANGES,
+        (true, true) => folded::CHANGES_AND_REPLIES,
+    }
+}
+
+/// Whether a row counts towards the request's limit.
+fn counts(request: &v1::HistoryRequest, row: &Stored) -> Sql<bool> {
+    let Some(record) = row.record.as_ref().filter(|_| request.folded) else { return Ok(!request.folded) };
+    let header = record::header(record).map_err(unreadable)?;
+    Ok(folding::class(&header, request.without_thread_replies) == Class::Message)
 }
 
 /// Whose reaction or vote an event changes.

@@ -15,6 +15,7 @@ use stentor_proto::{
 use super::{
     db::{Sql, Tx, message},
     events::{Log, MAX, Scope, class},
+    folded::Ranges,
 };
 
 /// The prefix of a `next` that the store has made. The server does not know it.
@@ -78,6 +79,15 @@ impl Log<'_> {
         self.tx.change(sql, params![old.unwrap_or_else(first).encode_to_vec(), self.id]).map(drop)
     }
 
+    /// Gives an entry that was read without its custom fields those that are stored.
+    pub(super) fn keep_fields(&self, entry: &mut v1::InboxEntry) -> Sql<()> {
+        let stored = self.stored_entry()?.and_then(|old| old.conversation?.details);
+        if let Some((details, stored)) = entry.conversation.as_mut().and_then(|it| it.details.as_mut()).zip(stored) {
+            details.fields = stored.fields;
+        }
+        Ok(())
+    }
+
     pub(super) fn save_entry(&self, mut entry: v1::InboxEntry) -> Sql<()> {
         let Some(conversation) = &mut entry.conversation else { return Ok(()) };
         let head = conversation.head;
@@ -88,7 +98,8 @@ impl Log<'_> {
         {
             let (record, related) = to_record(last, self.crc);
             let items = vec![v1::Item { item: Some(Item::Record(record)) }];
-            self.save_page(&v1::HistoryResponse { items, related: vec![related], head, ..Default::default() }, false)?;
+            let page = v1::HistoryResponse { items, related: vec![related], head, ..Default::default() };
+            self.save_page(&page, Ranges::Unusable)?;
         }
         let retention = entry.conversation.as_ref().and_then(|it| it.details.as_ref()?.retention_ms).unwrap_or(0);
         if self.stored_entry()?.and_then(|old| old.conversation).is_none_or(|old| old.head <= head) {
@@ -99,7 +110,7 @@ impl Log<'_> {
     }
 
     /// The highest stored seq of a class.
-    fn last_of(&self, class: u8) -> Sql<u64> {
+    pub(super) fn last_of(&self, class: u8) -> Sql<u64> {
         let sql = "SELECT max(seq) FROM events WHERE conversation = ? AND class = ?";
         Ok(self.tx.number(sql, params![self.id, class])?.unwrap_or(0))
     }
@@ -186,12 +197,15 @@ impl Listed {
 }
 
 /// All entries by id, or `None` if the store has never had one.
-fn listed(tx: &Tx, scope: &Scope) -> Sql<Option<Vec<Listed>>> {
+fn listed(tx: &Tx, scope: &Scope, with_fields: bool) -> Sql<Option<Vec<Listed>>> {
     let mut all = Vec::new();
     for id in
         tx.all("SELECT id FROM conversations WHERE entry IS NOT NULL ORDER BY id", [], |row| row.get::<_, String>(0))?
     {
-        let Some(entry) = Log::new(tx, scope, &id).entry()? else { continue };
+        let Some(mut entry) = Log::new(tx, scope, &id).entry()? else { continue };
+        if let Some(details) = entry.conversation.as_mut().and_then(|it| it.details.as_mut()).filter(|_| !with_fields) {
+            details.fields.clear();
+        }
         let conversation = entry.conversation.clone().unwrap_or_default();
         let view = conversation.view.clone().unwrap_or_default();
         all.push(Listed { entry, conversation, view });
@@ -214,13 +228,13 @@ fn total(all: &[Listed], now_ms: u64) -> v1::UnreadTotal {
 }
 
 pub(super) fn count_unread(tx: &Tx, scope: &Scope) -> Sql<Option<v1::UnreadTotal>> {
-    Ok(listed(tx, scope)?.map(|all| total(&all, scope.now_ms)))
+    Ok(listed(tx, scope, false)?.map(|all| total(&all, scope.now_ms)))
 }
 
 pub(super) fn inbox(tx: &Tx, scope: &Scope, request: &v1::InboxRequest) -> Sql<Option<v1::InboxResponse>> {
     let after = request.after.strip_prefix(LOCAL_PAGE).and_then(|after| after.split_once(':'));
     let after = after.and_then(|(activity, id)| Some((Reverse(activity.parse::<u64>().ok()?), id)));
-    let all = listed(tx, scope)?.filter(|_| after.is_some() || request.after.is_empty());
+    let all = listed(tx, scope, request.with_fields)?.filter(|_| after.is_some() || request.after.is_empty());
     let Some(mut all) = all else { return Ok(None) };
     let unread = request.conversations.is_empty().then(|| total(&all, scope.now_ms));
     all.retain(|it| match request.conversations.is_empty() {
@@ -251,7 +265,7 @@ pub(super) fn inbox(tx: &Tx, scope: &Scope, request: &v1::InboxRequest) -> Sql<O
 
 pub(super) fn list(tx: &Tx, scope: &Scope, request: &v1::ListRequest) -> Sql<Option<v1::ListResponse>> {
     let after = request.after.strip_prefix(LOCAL_PAGE).or(request.after.is_empty().then_some(""));
-    let (Some(after), Some(mut all)) = (after, listed(tx, scope)?) else { return Ok(None) };
+    let (Some(after), Some(mut all)) = (after, listed(tx, scope, request.with_fields)?) else { return Ok(None) };
     all.retain(|it| {
         let is_kind = it.is_among(request.request == Some(true));
         is_kind && request.archived.is_none_or(|archived| archived == it.view.archived) && it.key().1 > after

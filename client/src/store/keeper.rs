@@ -16,6 +16,7 @@ use super::{
     calls::{save_entries, save_list},
     db::{Sql, Tx},
     events::{Log, MAX, Scope, drop_cached},
+    folded::Ranges,
 };
 use crate::{Incoming, rpc::default};
 
@@ -23,7 +24,7 @@ use crate::{Incoming, rpc::default};
 const REST: Duration = Duration::from_millis(500);
 /// The longest sleep until something expires. Timers stand still while a device is suspended.
 const MAX_SLEEP: Duration = Duration::from_secs(60);
-/// A conversation that is further behind than this many pages loses its cache instead.
+/// A conversation that is further behind than this many pages, or than `max_backlog`, loses its cache instead.
 const CATCH_UP_PAGES: usize = 8;
 const CATCH_UP_ITEMS: u32 = 250;
 /// The newest items that are then read.
@@ -155,9 +156,9 @@ impl Store {
         let pair = |row: &rusqlite::Row<'_>| Ok((row.get::<_, String>(0)?, row.get::<_, u64>(1)?));
         let stale = self.keep(move |tx, _| tx.all(sql, [ENTRIES], pair)).await.filter(|stale| !stale.is_empty())?;
         let conversations = stale.iter().map(|(id, _)| id.clone()).collect();
-        let page =
-            self.ask::<conversations::Inbox>(v1::InboxRequest { conversations, limit: ENTRIES as u32, ..default() });
-        let page = page.await.ok();
+        let with_fields = self.inbox_fields;
+        let request = v1::InboxRequest { conversations, limit: ENTRIES as u32, with_fields, ..default() };
+        let page = self.ask::<conversations::Inbox>(request).await.ok();
         self.keep(move |tx, scope| {
             let entries = page.iter().flat_map(|page| &page.entries);
             let found: HashSet<_> =
@@ -175,7 +176,7 @@ impl Store {
                     tx.change("UPDATE conversations SET stale = max(0, stale - ?) WHERE id = ?", params![reasons, id])?;
                 }
             }
-            save_entries(tx, scope, page.map(|page| page.entries).unwrap_or_default())
+            save_entries(tx, scope, page.map(|page| page.entries).unwrap_or_default(), with_fields)
         })
         .await?;
         self.changed[0].notify_one();
@@ -204,9 +205,11 @@ impl Store {
             let (sql, own) = ("SELECT seen, head FROM conversations WHERE id = ? AND head > seen", id.to_owned());
             let state = self.keep(move |tx, _| tx.one(sql, [own], |row| Ok((row.get(0)?, row.get(1)?))));
             let (seen, head): (u64, u64) = state.await??;
-            let gives_up = pages == CATCH_UP_PAGES;
+            let gives_up = pages == CATCH_UP_PAGES || self.max_backlog.is_some_and(|max| head - seen > max);
             let (after_seq, limit) = if gives_up { (None, FRESH_ITEMS) } else { (Some(seen), CATCH_UP_ITEMS) };
-            let page = self.ask::<messages::History>(v1::HistoryRequest { after_seq, limit, ..request.clone() }).await;
+            let folded = gives_up && self.max_backlog.is_some();
+            let request = v1::HistoryRequest { after_seq, limit, folded, ..request.clone() };
+            let (ranges, page) = (Ranges::of(&request), self.ask::<messages::History>(request).await);
             if let Err(refusal) = &page {
                 self.refused(id, &refusal.reason).await;
             }
@@ -216,7 +219,7 @@ impl Store {
                     drop_cached(tx, &id)?;
                 }
                 if !page.items.is_empty() {
-                    Log::new(tx, scope, &id).save_page(&page, true)?;
+                    Log::new(tx, scope, &id).save_page(&page, ranges)?;
                 }
                 // The server has nothing after `seen` for this reader.
                 let sql = "UPDATE conversations SET head = seen WHERE id = ? AND seen <= ? AND head = ?";

@@ -15,12 +15,13 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, oneshot};
 
 use super::{
     Store,
+    actions::{Action, LocalFile},
     db::{Db, Sql, Tx, message},
     refused,
 };
 use crate::{
-    Client, ClientError, ClientId, ConversationId, Epoch, Extras, Incoming, Message, SendOptions, Sent, Seq,
-    StoreError, Version, error::Result, released::list, shared::Shared,
+    Client, ClientError, ClientId, ConversationId, Epoch, Extras, Incoming, Message, SendHandle, SendOptions, Sent,
+    Seq, StoreError, Version, error::Result, released::list, shared::Shared,
 };
 
 /// The most sends in a durable outbox, with the failed ones.
@@ -40,6 +41,8 @@ pub struct PendingSend {
     pub options: SendOptions,
     /// As given to the send.
     pub extras: Extras,
+    /// The files of [`Client::enqueue_with_files`], until all of them are uploaded.
+    pub uploads: Vec<LocalFile>,
     /// It may have been transmitted, so it cannot be cancelled until it has a result.
     pub started: bool,
     /// Why it has failed; `None` while the client keeps trying. After [`ClientError::Unknown`], it may have arrived.
@@ -92,6 +95,9 @@ impl Drop for Outcome {
 #[derive(Debug, Default)]
 pub(super) struct Entry {
     pub(super) send: v1::Send,
+    pub(super) action: Option<Action>,
+    /// What it adds to the outbox's size.
+    bytes: usize,
     pub(super) started: bool,
     /// An attempt without a result may have been accepted.
     pub(super) in_doubt: bool,
@@ -106,7 +112,7 @@ pub(super) struct Entry {
 #[derive(Debug, Default)]
 pub(super) struct Queues {
     /// By conversation and position.
-    entries: BTreeMap<(ConversationId, u64), Entry>,
+    pub(super) entries: BTreeMap<(ConversationId, u64), Entry>,
     last_position: u64,
     /// The number and the size of the entries, with those that are being written.
     load: (usize, usize),
@@ -124,12 +130,13 @@ impl Queues {
         entries.filter(|(_, it)| it.failure.is_none() && !it.is_finished).map(|(&(_, position), it)| (position, it))
     }
 
-    fn reserve(&mut self, send: &v1::Send) {
-        self.load = (self.load.0 + 1, self.load.1 + send.body.len());
+    fn reserve(&mut self, entry: &mut Entry) {
+        entry.bytes = entry.send.body.len() + entry.action.as_ref().map_or(0, Action::encoded_len);
+        self.load = (self.load.0 + 1, self.load.1 + entry.bytes);
     }
 
-    fn release(&mut self, send: &v1::Send) {
-        self.load = (self.load.0 - 1, self.load.1 - send.body.len());
+    fn release(&mut self, entry: &Entry) {
+        self.load = (self.load.0 - 1, self.load.1 - entry.bytes);
     }
 }
 
@@ -145,18 +152,19 @@ pub(super) struct Outbox {
 
 impl Outbox {
     pub(super) async fn load(db: &Db, is_durable: bool) -> std::result::Result<Self, StoreError> {
-        let sql = "SELECT position, send, started, failure FROM outbox WHERE ?";
+        let sql = "SELECT position, send, started, failure, action FROM outbox WHERE ?";
         let rows = db.run(move |tx| {
             tx.all(sql, [is_durable], |row| {
                 let (send, started): (v1::Send, bool) = (message(row, 1)?.unwrap_or_default(), row.get(2)?);
                 let id = ConversationId::new(&send.conversation).map_err(super::db::unreadable)?;
-                let entry = Entry { send, started, in_doubt: started, failure: message(row, 3)?, ..Entry::default() };
+                let (failure, action) = (message(row, 3)?, message(row, 4)?);
+                let entry = Entry { send, action, started, in_doubt: started, failure, ..Entry::default() };
                 Ok(((id, row.get::<_, u64>(0)?), entry))
             })
         });
         let mut queues = Queues::default();
-        for (key, entry) in rows.await? {
-            queues.reserve(&entry.send);
+        for (key, mut entry) in rows.await? {
+            queues.reserve(&mut entry);
             queues.open += usize::from(entry.failure.is_none());
             queues.last_position = queues.last_position.max(key.1);
             queues.fresh.insert(key.0.clone());
@@ -212,21 +220,22 @@ impl Store {
         format!("{:032x}", self.wire.shared.host.random::<u128>())
     }
 
-    /// Queues a send, and returns its client id when it is durable.
+    /// Queues a send, and returns when it is durable.
     pub(crate) async fn queue(
         self: &Arc<Self>,
         id: &ConversationId,
         mut send: v1::Send,
-        reply: Reply,
+        action: Option<Action>,
         window: Option<OwnedSemaphorePermit>,
-    ) -> Result<Option<ClientId>> {
+    ) -> Result<SendHandle> {
         let too_large = Reason::BodyTooLarge.at_most("body", send.body.len(), record::MAX_BODY_BYTES, "bytes");
         too_large.map_err(|refusal| ClientError::Refused(refusal.into()))?;
         send.conversation = id.to_string();
         if self.is_full && send.client_id.is_empty() {
             send.client_id = self.new_client_id();
         }
-        let (client_id, (stored, outcome)) = (ClientId::new(&send.client_id).ok(), oneshot::channel());
+        let ((reply, answer), (stored, outcome)) = (oneshot::channel(), oneshot::channel());
+        let handle = SendHandle::of_outbox(answer, ClientId::new(&send.client_id).ok());
         {
             let mut queues = self.outbox.queues.lock();
             if queues.is_closed {
@@ -234,32 +243,33 @@ impl Store {
             } else if self.is_full && (queues.load.0 >= MAX_SENDS || queues.load.1 + send.body.len() > MAX_BYTES) {
                 return Err(refused("OUTBOX_FULL", format!("the outbox has its limit of {MAX_SENDS} sends or 32 MiB")));
             }
-            queues.reserve(&send);
+            let mut entry = Entry { send, action, reply: Some(reply), _window: window, ..Entry::default() };
+            queues.reserve(&mut entry);
             (queues.last_position, queues.open) = (queues.last_position + 1, queues.open + 1);
             let (key, own) = ((id.clone(), queues.last_position), Arc::clone(self));
             drop(queues);
-            let entry = Entry { send, reply: Some(reply), _window: window, ..Entry::default() };
             if !self.is_full {
                 self.outbox.insert(key, entry, &self.wire.shared);
-                return Ok(client_id);
+                return Ok(handle);
             }
             let (position, bytes) = (key.1, entry.send.encode_to_vec());
-            let write =
-                move |tx: &Tx| tx.change("INSERT INTO outbox (position, send) VALUES (?, ?)", params![position, bytes]);
+            let action = entry.action.as_ref().map(Action::encode_to_vec);
+            let sql = "INSERT INTO outbox (position, send, action) VALUES (?, ?, ?)";
+            let write = move |tx: &Tx| tx.change(sql, params![position, bytes, action]);
             // The database's thread queues it, so that a caller who stops waiting leaves no row behind that nobody sends.
             self.wire.db.run_then(write, move |written| {
                 if written.is_ok() {
                     own.outbox.insert(key, entry, &own.wire.shared);
                 } else {
                     let mut queues = own.outbox.queues.lock();
-                    queues.release(&entry.send);
+                    queues.release(&entry);
                     own.outbox.count_result(&mut queues);
                 }
                 let _ = stored.send(written);
             });
         }
         outcome.await.map_err(|_| self.wire.shared.over())??;
-        Ok(client_id)
+        Ok(handle)
     }
 
     /// Waits until every send has a result, or the session has ended.
@@ -316,7 +326,7 @@ impl Store {
         let (reply, outcome) = (entry.reply.take(), Outcome::new(result, origin));
         match failure {
             Some(_) => drop(queues.entries.insert(key, Entry { failure, is_finished: false, ..entry })),
-            None => queues.release(&entry.send),
+            None => queues.release(&entry),
         }
         match reply {
             Some(reply) => drop(reply.send(outcome)),
@@ -328,7 +338,7 @@ impl Store {
     fn remove_failed(&self, key: &(ConversationId, u64)) {
         let mut queues = self.outbox.queues.lock();
         let Some(((_, position), entry)) = queues.entries.remove_entry(key) else { return };
-        queues.release(&entry.send);
+        queues.release(&entry);
         drop(queues);
         self.wire.db.submit(move |tx| delete(tx, position));
     }
@@ -347,7 +357,7 @@ fn refusal_of(error: &ClientError) -> v1::Refusal {
     }
 }
 
-fn pending(conversation: &ConversationId, entry: &Entry) -> PendingSend {
+pub(super) fn pending(conversation: &ConversationId, entry: &Entry) -> PendingSend {
     let send = entry.send.clone();
     let failure = entry.failure.clone().map(|refusal| match refusal.reason == Reason::OutcomeUnknown.code() {
         true => ClientError::Unknown(refusal.message),
@@ -370,17 +380,20 @@ fn pending(conversation: &ConversationId, entry: &Entry) -> PendingSend {
         vanish_from_read: send.vanish_from_read,
     };
     let extras = Extras { fields: send.fields, silent: send.silent, system: send.system, files: send.files };
-    PendingSend { conversation: conversation.clone(), message, options, extras, started: entry.started, failure }
+    let (conversation, uploads) = (conversation.clone(), entry.action.as_ref().map(Action::files).unwrap_or_default());
+    PendingSend { conversation, message, options, extras, uploads, started: entry.started, failure }
 }
 
 impl Client {
     /// The messages in the store's outbox, by conversation and in the order of their sends. Those of earlier runs are among them.
     pub fn pending_sends(&self) -> Vec<PendingSend> {
         let Some(store) = &self.store else { return Vec::new() };
-        store.outbox.queues.lock().entries.iter().map(|((id, _), entry)| pending(id, entry)).collect()
+        let queues = store.outbox.queues.lock();
+        let messages = queues.entries.iter().filter(|(_, entry)| !entry.action.as_ref().is_some_and(Action::is_change));
+        messages.map(|((id, _), entry)| pending(id, entry)).collect()
     }
 
-    /// Removes a message from the outbox if it has not started or has failed, and returns whether it did. The handle of one
+    /// Removes a message or a change from the outbox if it has not started or has failed, and returns whether it did. The handle of one
     /// that has not started gets the refusal `CANCELLED`.
     pub async fn cancel_send(&self, client_id: &ClientId) -> Result<bool> {
         let Some(store) = &self.store else { return Ok(false) };
@@ -392,7 +405,7 @@ impl Client {
             let Some(((_, position), entry)) = key.and_then(|key| queues.entries.remove_entry(&key)) else {
                 return Ok(false);
             };
-            queues.release(&entry.send);
+            queues.release(&entry);
             if entry.failure.is_none() {
                 store.outbox.count_result(&mut queues);
             }

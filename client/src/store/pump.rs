@@ -164,6 +164,7 @@ impl Raw {
             | Self::Signal { conversation, .. }
             | Self::Other(
                 Incoming::State { conversation, .. }
+                | Incoming::HistorySkipped { conversation, .. }
                 | Incoming::Expired { conversation, .. }
                 | Incoming::Ended { conversation, .. }
                 | Incoming::Received { conversation, .. },

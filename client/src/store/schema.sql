@@ -23,7 +23,8 @@ CREATE TABLE outbox (
   position INTEGER PRIMARY KEY,
   send BLOB NOT NULL,                     -- v1.Send
   started INTEGER NOT NULL DEFAULT 0,     -- it may have been transmitted
-  failure BLOB                            -- v1.Refusal; OUTCOME_UNKNOWN if it may have been accepted
+  failure BLOB,                           -- v1.Refusal; OUTCOME_UNKNOWN if it may have been accepted
+  action BLOB                             -- see actions.rs; NULL for a message that is ready to leave
 );
 
 CREATE TABLE conversations (
@@ -45,7 +46,7 @@ CREATE TABLE events (
   conversation TEXT NOT NULL,
   seq INTEGER NOT NULL,
   first INTEGER NOT NULL,
-  hidden INTEGER,                         -- v1.HiddenReason
+  hidden INTEGER,                         -- v1.HiddenReason; negative for a folded range (folded.rs)
   as_of INTEGER NOT NULL,                 -- `related` counts the events up to this seq
   class INTEGER NOT NULL DEFAULT 0,       -- see events.rs
   about INTEGER,

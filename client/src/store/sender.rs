@@ -75,6 +75,12 @@ impl Store {
         let (mut attempt, mut required) = (0, false);
         while self.has_waiting(&id) {
             self.until_online(true).await;
+            if let Some(is_done) = Box::pin(self.run_action(&id)).await {
+                if !is_done {
+                    self.back_off(&mut attempt).await;
+                }
+                continue;
+            }
             let is_encrypted = match &self.layer {
                 Some(layer) => layer.is_encrypted(&id, required).await,
                 None => Ok(false),
@@ -122,7 +128,9 @@ impl Store {
     /// Marks the next sends as started. Returns `None` if that could not be stored.
     async fn start_round(&self, id: &ConversationId, is_encrypted: bool) -> Option<Vec<Started>> {
         let mut round = Vec::new();
-        for (position, entry) in self.outbox.queues.lock().waiting(id).take(if is_encrypted { 1 } else { ROUND }) {
+        let most = if is_encrypted { 1 } else { ROUND };
+        for (position, entry) in self.outbox.queues.lock().waiting(id).take(most).take_while(|it| it.1.action.is_none())
+        {
             if is_encrypted && entry.send.client_id.is_empty() {
                 entry.send.client_id = self.new_client_id();
             }
@@ -262,7 +270,7 @@ impl Store {
 
 /// The error for a final refusal. The server looks for the first result of a client id before it judges a send, but not if it
 /// has forgotten the id or the sender, or the send has become ciphertext since. A device forgets a file's key with its message.
-fn final_error(refusal: v1::Refusal, in_doubt: bool) -> ClientError {
+pub(super) fn final_error(refusal: v1::Refusal, in_doubt: bool) -> ClientError {
     use Reason::{ClientIdReused, DedupWindowPassed, NotAParticipant, UnknownConversation, UnknownFile};
     match Reason::from_code(&refusal.reason) {
         Some(DedupWindowPassed) => ClientError::Unknown(refusal.message),

@@ -7,6 +7,7 @@ use stentor_proto::v1::{self, event::Content};
 use super::{
     db::{Db, Sql, Tx},
     events::{Log, Scope},
+    folded::{self, Ranges},
     inbox, keeper,
 };
 use crate::{About, Item, StoreError, cases, conversations::verify, rpc::default};
@@ -62,7 +63,7 @@ async fn the_cache_passes_the_cases_of_the_timelines() {
     with_log(|log| {
         for case in cases::all().into_iter().filter(|case| case["timelineOnly"] != true) {
             super::events::drop_conversation(log.tx, "c")?;
-            log.save_page(&cases::history(&case), true)?;
+            log.save_page(&cases::history(&case), Ranges::Hidden)?;
             cases::list(&case["live"]).chunks(1).try_for_each(|event| stream(log, event))?;
             keeper::expire(log.tx, log.scope)?;
             cases::check(&case, read(log, default()).unwrap().0.iter());
@@ -127,7 +128,7 @@ async fn late_pages_and_the_stream_in_any_order_never_bring_deleted_content_back
                     let head = rng.random_range(1..=events.len());
                     let first = rng.random_range(0..head);
                     let page = &served(&events[..head])[first..head.min(first + 5)];
-                    log.save_page(&cases::page(page, head as u64), true)?;
+                    log.save_page(&cases::page(page, head as u64), Ranges::Hidden)?;
                 }
                 for deletion in events[start..=streamed].iter().filter(|it| it["relation"] == "RELATION_DELETED") {
                     assert!(!holds(log.tx, &format!("<{}>", deletion["aboutSeq"])), "seed {seed}: {deletion}");
@@ -136,7 +137,7 @@ async fn late_pages_and_the_stream_in_any_order_never_bring_deleted_content_back
             // As the keeper does.
             let (whole, head) = (served(&events), events.len() as u64);
             while let Some(seen) = log.tx.number("SELECT seen FROM conversations WHERE seen < head", [])? {
-                log.save_page(&cases::page(&whole[seen as usize..=seen as usize], head), true)?;
+                log.save_page(&cases::page(&whole[seen as usize..=seen as usize], head), Ranges::Hidden)?;
             }
             let wanted = verify(cases::page(&whole, head), cases::crc(), None, true).unwrap().items;
             let wanted: Vec<_> = wanted.iter().map(cases::line).collect();
@@ -157,7 +158,7 @@ async fn late_pages_and_the_stream_in_any_order_never_bring_deleted_content_back
 async fn a_page_of_missed_events_removes_what_they_delete() {
     with_log(|log| {
         stream(log, &[message(1, "gone"), message(2, "stays")])?;
-        log.save_page(&cases::page(&[about(3, "DELETED", 1, "")], 3), true)?;
+        log.save_page(&cases::page(&[about(3, "DELETED", 1, "")], 3), Ranges::Hidden)?;
         assert_eq!(lines(log, default()).unwrap(), ["1 bob: deleted", "2 bob: stays"]);
         Ok(())
     })
@@ -168,8 +169,8 @@ async fn a_page_of_missed_events_removes_what_they_delete() {
 async fn what_is_not_loaded_is_neither_hidden_nor_skipped() {
     with_log(|log| {
         assert_eq!(lines(log, default()), None);
-        log.save_page(&cases::page(&[message(1, "a"), message(2, "b")], 9), true)?;
-        log.save_page(&cases::page(&[message(8, "h"), message(9, "i")], 9), true)?;
+        log.save_page(&cases::page(&[message(1, "a"), message(2, "b")], 9), Ranges::Hidden)?;
+        log.save_page(&cases::page(&[message(8, "h"), message(9, "i")], 9), Ranges::Hidden)?;
         let before = |seq| v1::HistoryRequest { before_seq: Some(seq), ..default() };
         let after = |seq| v1::HistoryRequest { after_seq: Some(seq), ..default() };
         let shape = |request| read(log, request).map(|(items, more)| (items.len(), more));
@@ -186,7 +187,7 @@ async fn what_is_not_loaded_is_neither_hidden_nor_skipped() {
         );
 
         log.hide(2, 8, v1::HiddenReason::NotParticipant.into())?;
-        log.save_page(&cases::page(&[message(5, "e")], 9), true)?;
+        log.save_page(&cases::page(&[message(5, "e")], 9), Ranges::Hidden)?;
         assert_eq!(lines(log, after(2)).unwrap(), ["3-4 hidden", "5 bob: e", "6-8 hidden", "9 bob: i"]);
         Ok(())
     })
@@ -212,7 +213,7 @@ async fn the_shorter_retention_applies_and_names_the_next_time() {
 async fn an_edit_keeps_its_content_only_with_its_message() {
     with_log(|log| {
         stream(log, &[about(8, "EDIT", 1, "alone"), about(9, "EDIT", 7, "in company")])?;
-        log.save_page(&cases::page(&[message(7, "late")], 7), true)?;
+        log.save_page(&cases::page(&[message(7, "late")], 7), Ranges::Hidden)?;
         assert_eq!(keeper::expire(log.tx, &scope(100_000))?, None);
         assert!(!holds(log.tx, "alone"));
         assert_eq!(lines(log, default()).unwrap(), ["7 bob: in company edited"]);
@@ -258,7 +259,7 @@ async fn the_inbox_follows_events_and_its_preview_loses_an_edited_message() {
         assert_eq!(page(default()), None);
         let archived = v1::ConversationView { archived: true, ..default() };
         let entries = vec![entry("c", 1, default()), entry("d", 2, default()), entry("old", 3, archived)];
-        super::calls::save_entries(log.tx, log.scope, entries)?;
+        super::calls::save_entries(log.tx, log.scope, entries, false)?;
         let row = |it: v1::InboxEntry| {
             let text = it.last_message.and_then(|last| last.content).map(|content| format!("{content:?}"));
             it.conversation.map(|it| format!("{} {} {}", it.conversation, it.unread, text.unwrap_or_default())).unwrap()
@@ -334,10 +335,56 @@ async fn files_that_are_no_store_of_this_version_are_refused_and_left_alone() {
     let db = Db::open(&newer).await.unwrap();
     assert!(matches!(Db::open(&newer).await, Err(StoreError::InUse { .. })));
     assert!(matches!(super::delete(&newer).await, Err(StoreError::InUse { .. })));
-    db.run(|tx| tx.execute_batch("PRAGMA user_version = 2")).await.unwrap();
+    db.run(|tx| tx.execute_batch("PRAGMA user_version = 3")).await.unwrap();
     db.close().await;
-    assert!(matches!(Db::open(&newer).await, Err(StoreError::Format { format: 2, .. })));
+    assert!(matches!(Db::open(&newer).await, Err(StoreError::Format { format: 3, .. })));
     assert!(matches!(Db::open(dir.path()).await, Err(StoreError::Io { .. })));
     #[cfg(unix)]
     assert_eq!(std::os::unix::fs::PermissionsExt::mode(&newer.metadata().unwrap().permissions()) & 0o777, 0o600);
+}
+
+#[tokio::test]
+async fn a_folded_range_answers_only_folded_reads_and_hides_no_deletion() {
+    with_log(|log| {
+        let range = |from, to| json!({ "hidden": { "from": from, "to": to, "reason": "HIDDEN_REASON_NOT_FOR_YOU" } });
+        let folded = |without_thread_replies| v1::HistoryRequest { folded: true, without_thread_replies, ..default() };
+        let firsts = |request| read(log, request).map(|(items, more)| (items.len(), more));
+        stream(log, &[message(1, "deleted later"), message(2, "b"), about(3, "REACTION_ADDED", 2, "")])?;
+        let page = cases::page(&[message(2, "b"), range(3, 8), message(9, "c")], 9);
+        log.save_page(&page, Ranges::Folded(folded::CHANGES_AND_REPLIES))?;
+        assert_eq!((firsts(folded(true)), firsts(folded(false))), (Some((4, false)), Some((1, true))));
+        log.save_page(&page, Ranges::Folded(folded::CHANGES))?;
+        assert_eq!((firsts(folded(false)), firsts(default())), (Some((4, false)), Some((1, true))));
+        assert!(log.row(3)?.is_some_and(|row| row.record.is_some()), "a stored event stays");
+        assert_eq!(log.tx.number("SELECT seen FROM conversations", [])?, Some(3), "the range is still to be read");
+        log.save_page(&cases::page(&[about(4, "DELETED", 1, "")], 9), Ranges::Hidden)?;
+        assert!(!holds(log.tx, "deleted later"));
+
+        // After a gap, the stream has brought only a reaction.
+        stream(log, &[about(20, "REACTION_ADDED", 9, "")])?;
+        assert_eq!(firsts(folded(false)), Some((4, false)));
+        Ok(())
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_store_of_format_1_opens_with_its_outbox() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("store");
+    let db = Db::open(&path).await.unwrap();
+    let old = "DROP TABLE outbox; PRAGMA user_version = 1;
+        CREATE TABLE outbox (position INTEGER PRIMARY KEY, send BLOB NOT NULL, started INTEGER NOT NULL DEFAULT 0, failure BLOB)";
+    let send = v1::Send { conversation: "c".into(), body: "unsent".into(), ..default() };
+    let bytes = prost::Message::encode_to_vec(&send);
+    let insert = "INSERT INTO outbox (position, send) VALUES (1, ?)";
+    db.run(move |tx| tx.execute_batch(old).and_then(|()| tx.change(insert, [bytes]))).await.unwrap();
+    db.close().await;
+    for _ in 0..2 {
+        let db = Db::open(&path).await.unwrap();
+        let outbox = super::outbox::Outbox::load(&db, true).await.unwrap();
+        let entries: Vec<_> = outbox.queues.lock().entries.values().map(|it| it.send.clone()).collect();
+        assert_eq!(entries, std::slice::from_ref(&send));
+        db.close().await;
+    }
 }

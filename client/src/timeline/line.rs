@@ -6,7 +6,7 @@ use std::collections::HashMap;
 use bytes::Bytes;
 use stentor_proto::v1;
 
-use crate::{About, Erasure, Event, HiddenReason, Item, Reaction, Related, SendNo, Text};
+use crate::{About, Erasure, Event, EventKind, HiddenReason, Item, Reaction, Related, SendNo, Text};
 
 /// The last events that a line's reactions, content and replies reflect.
 #[derive(Debug, Clone, Copy, Default)]
@@ -73,6 +73,18 @@ impl Line {
                 )
             ),
         }
+    }
+
+    pub(super) fn is_message(&self) -> bool {
+        self.event().is_some_and(|event| matches!(event.kind, EventKind::Message | EventKind::Action))
+    }
+
+    /// Whether it is a reply that only its thread shows. A deletion removes the field, so the client id has a mark too.
+    pub(super) fn stays_in_thread(&self) -> bool {
+        self.event().filter(|event| matches!(event.about, Some(About::Reply(_)))).is_some_and(|reply| {
+            reply.extras().fields.get("stentor.thread").is_some_and(|value| value == "only")
+                || reply.client_id.starts_with("thread:")
+        })
     }
 
     pub(super) fn vanish(&mut self, now_ms: u64) {

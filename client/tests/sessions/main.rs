@@ -9,6 +9,7 @@ mod sends;
 #[cfg(feature = "store")]
 mod store;
 mod streams;
+mod timelines;
 
 use std::{sync::Arc, time::Duration};
 

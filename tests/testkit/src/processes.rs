@@ -142,13 +142,18 @@ impl Processes {
 
     /// A token for a user's device.
     pub fn token(&self, user: &str, device: &str) -> String {
+        self.token_for(user, device, Duration::from_secs(86_400))
+    }
+
+    /// The same with a lifetime, which is rounded down to a whole second.
+    pub fn token_for(&self, user: &str, device: &str, lifetime: Duration) -> String {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
         let claims = Claims {
             app: AppId::new(APP).unwrap(),
             user: UserId::new(user).unwrap(),
             device: Some(DeviceId::new(device).unwrap()),
             admin: false,
-            expires_s: (now + Duration::from_secs(86_400)).as_secs(),
+            expires_s: (now + lifetime).as_secs(),
         };
         let key = fs::read_to_string(self.folder.file()["signing_key"]["private_key"].as_str().unwrap()).unwrap();
         token::mint(&key, "dev", &claims).unwrap()

@@ -61,6 +61,10 @@ pub struct Config {
     pub only_listed: bool,
     /// Also report [`Output::Contacts`]. It has no effect with `only_listed`.
     pub with_contacts: bool,
+    /// As `Resume.skip_history`.
+    pub skip_history: bool,
+    /// As `Resume.max_backlog`.
+    pub max_backlog: Option<u64>,
     /// Event bytes that may wait for the application: beyond it the gateway holds them back.
     pub credit_bytes: u64,
     /// The credit grows up to this while the application consumes events quickly. By default it does not grow.
@@ -88,6 +92,8 @@ impl Default for Config {
             with_read_positions: false,
             only_listed: true,
             with_contacts: false,
+            skip_history: false,
+            max_backlog: None,
             credit_bytes: limits::SESSION_CREDIT_BYTES,
             max_credit_bytes: 0,
             cursor_interval_ms: 200,

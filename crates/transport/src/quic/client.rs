@@ -59,6 +59,13 @@ fn leave_port(addr: SocketAddr) -> Result<(), QuicError> {
     Ok(())
 }
 
+/// Stops caching the current runtime's sockets. Each closes with its last connection, and the next connection opens a new one.
+pub fn release_sockets() {
+    if let Ok(runtime) = runtime::Handle::try_current() {
+        ENDPOINTS.lock().retain(|((id, _), ..)| *id != runtime.id());
+    }
+}
+
 pub(super) fn client_config(tls: &ClientTls) -> Result<ClientConfig, QuicError> {
     let crypto = QuicClientConfig::try_from(tls.quic()).map_err(|e| QuicError::Tls(e.to_string()))?;
     let mut config = ClientConfig::new(Arc::new(AnnouncingDelay(Arc::new(crypto))));

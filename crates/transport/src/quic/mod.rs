@@ -11,7 +11,7 @@ mod ids;
 #[cfg(test)]
 mod tests;
 
-pub use client::connect;
+pub use client::{connect, release_sockets};
 pub(crate) use connection::simulated_connect;
 pub use connection::{QuicConnection, QuicError};
 pub use detour::Neighbours;

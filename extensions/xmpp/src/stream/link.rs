@@ -140,8 +140,8 @@ impl Link {
             GoAway => self.must_leave = true,
             // A dropped ticket tells its handler that the outcome is unknown.
             Abandoned { .. } | Lost { .. } | Signaled { .. } | Welcome(_) | Delayed(_) | Leave | Final(_) => {}
-            // An XMPP session opens no live room.
-            Viewed { .. } | Skipped { .. } | Viewers { .. } => {}
+            // An XMPP session opens no live room, and skips no history.
+            Viewed { .. } | Skipped { .. } | HistorySkipped { .. } | Viewers { .. } => {}
         }
         None
     }

@@ -82,6 +82,13 @@ pub enum Output<S, R> {
         /// The stream continues after this seq.
         upto: Seq,
     },
+    /// A resumed stream has started at its head, as `skip_history` or `max_backlog` has asked.
+    HistorySkipped {
+        /// Which conversation.
+        conversation: ConversationId,
+        /// The stream continues after this seq.
+        upto: Seq,
+    },
     /// The audience of an open live room.
     Viewers {
         /// Which live room.

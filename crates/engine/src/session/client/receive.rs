@@ -99,12 +99,12 @@ impl<S, R> DeviceSession<S, R> {
 
     /// The one resume frame of a connection, and behind it what waited for one.
     fn resume(&mut self, now: u64) {
-        let (only_listed, with_contacts) = (self.config.only_listed, self.config.with_contacts);
-        let mut resume = v1::Resume { only_listed, with_contacts, ..Default::default() };
+        let super::Config { only_listed, with_contacts, skip_history, max_backlog, .. } = self.config;
+        let mut resume = v1::Resume { only_listed, with_contacts, skip_history, max_backlog, ..Default::default() };
         let mut from_head = Vec::new();
         for conversation in self.conversations.values_mut() {
-            let Some(stream) = &conversation.stream else { continue };
-            conversation.streamed = true;
+            let Some(stream) = &mut conversation.stream else { continue };
+            (conversation.streamed, stream.is_resuming) = (true, true);
             match stream.cursor() {
                 Some(seq) => {
                     let id = conversation.id.as_str().into();
@@ -179,6 +179,7 @@ impl<S, R> DeviceSession<S, R> {
         }
         let (delivered, read) = (Seq(state.delivered), Seq(state.read));
         let follows_all = !self.config.only_listed;
+        let may_skip = self.config.skip_history || self.config.max_backlog.is_some();
         if !self.conversations.contains_key(id.as_str()) && !follows_all {
             return;
         }
@@ -187,11 +188,13 @@ impl<S, R> DeviceSession<S, R> {
         let is_late = conversation.stream.is_none() && state.outsider;
         if conversation.stream.is_none() && follows_all && !is_late {
             let after = delivered.max(conversation.passed);
-            conversation.stream = Some(Stream::new(super::Start::After(after), false));
+            conversation.stream.insert(Stream::new(super::Start::After(after), false)).is_resuming = true;
             conversation.streamed = true;
         }
         conversation.cursors.confirmed(delivered, read);
+        let (upto, mut has_skipped) = (Seq(state.after_seq.min(state.head)), false);
         if let Some(stream) = &mut conversation.stream {
+            has_skipped = may_skip && stream.resume_after(upto);
             stream.state(Seq(state.head));
         }
         let lags = state.told.is_some_and(|told| conversation.cursors.told(Seq(told.delivered), Seq(told.read)));
@@ -202,6 +205,13 @@ impl<S, R> DeviceSession<S, R> {
         self.adopt(now, &id, SendNo(state.last_send_no), true);
         if !state.outsider {
             self.stop_viewing(&id);
+        }
+        if has_skipped {
+            let conversation = id.clone();
+            self.outputs.push_back(match self.is_viewer(id.as_str()) {
+                true => Output::Skipped { conversation, upto },
+                false => Output::HistorySkipped { conversation, upto },
+            });
         }
         if !self.is_viewer(id.as_str()) && !is_late {
             self.outputs.push_back(Output::State { conversation: id, head: Seq(state.head), delivered, read });

@@ -56,12 +56,14 @@ pub(super) struct Stream {
     /// When to subscribe again, after a refusal that may pass.
     pub(super) retry_at: Option<u64>,
     pub(super) attempt: u32,
+    /// It is part of a resume, and the gateway has not said where it starts.
+    pub(super) is_resuming: bool,
 }
 
 impl Stream {
     pub(super) fn new(start: Start, stale: bool) -> Self {
         let next = start.after().map(|seq| seq.0.saturating_add(1));
-        Self { next, stale, retry_at: None, attempt: 0 }
+        Self { next, stale, retry_at: None, attempt: 0, is_resuming: false }
     }
 
     /// The last seq that was handed on.
@@ -74,6 +76,11 @@ impl Stream {
         self.stale = false;
         self.attempt = 0;
         self.next.get_or_insert(head.0.saturating_add(1));
+    }
+
+    /// Moves a resuming stream forward to where the gateway starts it. Returns whether that leaves events out.
+    pub(super) fn resume_after(&mut self, after: Seq) -> bool {
+        std::mem::take(&mut self.is_resuming) && self.cursor().is_some_and(|cursor| cursor < after) && self.skip(after)
     }
 
     /// Continues after `upto`. False for a frame of an earlier subscription.
@@ -187,6 +194,15 @@ mod tests {
         stream.state(Seq(9));
         assert_eq!(stream.cursor(), Some(Seq(5)));
         assert_eq!(take(&mut stream, event(6)), Ok(Some((6, 6))));
+    }
+
+    #[test]
+    fn only_the_first_state_of_a_resume_can_skip_events() {
+        let mut stream = Stream::new(Start::After(Seq(2)), false);
+        assert!(!stream.resume_after(Seq(9)), "a subscription gets what it has asked for");
+        stream.is_resuming = true;
+        assert!(stream.resume_after(Seq(9)) && !stream.resume_after(Seq(20)));
+        assert_eq!(take(&mut stream, event(10)), Ok(Some((10, 10))));
     }
 
     #[test]

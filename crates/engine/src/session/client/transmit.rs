@@ -318,9 +318,14 @@ impl<S, R> DeviceSession<S, R> {
     /// From when on sends or requests have waited so long that the driver should check whether the gateway is alive.
     pub fn overdue_at(&self) -> Option<u64> {
         const OVERDUE_MS: u64 = 3_000;
+        self.waiting_since().map(|since| since + OVERDUE_MS)
+    }
+
+    /// Since when sends or requests have waited for a response.
+    pub fn waiting_since(&self) -> Option<u64> {
         let sends = (self.in_flight > 0).then_some(self.times.answered);
         let requests = (self.calls_out > 0).then(|| self.times.requested.unwrap_or(self.times.heard));
-        sends.into_iter().chain(requests).min().filter(|_| self.phase == Phase::Open).map(|since| since + OVERDUE_MS)
+        sends.into_iter().chain(requests).min().filter(|_| self.phase == Phase::Open)
     }
 
     fn wake(&mut self, now: u64, id: &ConversationId) {

@@ -15,9 +15,15 @@ pub struct Vigil {
     packets: u64,
     silent: u64,
     next: u64,
+    extra_looks: u64,
 }
 
 impl Vigil {
+    /// One that waits a second longer, for a radio that stalls.
+    pub fn patient() -> Self {
+        Self { extra_looks: 1, ..Self::default() }
+    }
+
     /// When to look next, in ms of the caller's clock.
     pub fn due(&self) -> u64 {
         self.next
@@ -29,7 +35,7 @@ impl Vigil {
     pub fn look(&mut self, now: u64, packets: u64, round_trip: u64) -> bool {
         self.silent = if packets == self.packets { self.silent + 1 } else { 0 };
         (self.packets, self.next) = (packets, now + EVERY_MS);
-        self.silent < SILENT_LOOKS.max((SILENT_ROUND_TRIPS * round_trip).div_ceil(EVERY_MS))
+        self.silent < (SILENT_LOOKS + self.extra_looks).max((SILENT_ROUND_TRIPS * round_trip).div_ceil(EVERY_MS))
     }
 }
 
