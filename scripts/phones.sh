@@ -75,7 +75,7 @@ lint_kotlin() {
   local jar=$cache/ktlint/ktlint-cli-$ktlint-all.jar
   [ -f "$jar" ] ||
     maven dependency:copy "-Dartifact=com.pinterest.ktlint:ktlint-cli:$ktlint:jar:all" "-DoutputDirectory=$cache/ktlint" || return
-  java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -jar "$jar" --relative "$@" clients/kotlin/src clients/kotlin/consumer
+  java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -jar "$jar" --relative "$@" clients/kotlin/{src,consumer,robolectric}
 }
 
 # Writes the licences of the library's crates into a folder. Each text stands once.
@@ -137,10 +137,18 @@ package() {
   package_kotlin "$library" "$out"
 }
 
+# Whether a library loads on a system with pages of 16 KB, as Google Play requires of 64-bit ones.
+fits_large_pages() {
+  readelf -lW "$1" | awk '$1 == "LOAD" { seen = 1; if ($NF ~ /^0x[12]000$/) small = 1 } END { exit small || !seen }'
+}
+
 android() {
   local aar=$scratch/aar folder
   CARGO_TARGET_DIR=$target cargo ndk --platform 24 -t arm64-v8a -t armeabi-v7a -t x86_64 -o "$aar/jni" \
     build --locked --profile dist -p stentor-ffi
+  for folder in "$aar"/jni/{arm64-v8a,x86_64}; do
+    fits_large_pages "$folder/libstentor_ffi.so" || { echo "$folder is not aligned to 16 KB; use NDK 28 or later" >&2 && exit 1; }
+  done
   folder=$(classes)
   cp -R "$folder" "$scratch/jar" && licences "$scratch/jar/META-INF/stentor"
   jar --create --file "$aar/classes.jar" -C "$scratch/jar" .

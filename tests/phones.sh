@@ -2,6 +2,9 @@
 # Installs the device SDKs into empty projects, with the manual's example and the checks.
 #   kotlin  builds that project, and prints its class path for web/tests/phones.spec.ts
 #   swift   builds and runs it in a Debian 13 root; it needs root
+#   battery counts the packets of an idle and of a paused Kotlin client
+#   android runs the API-level check, R8 and Robolectric on the Kotlin SDK
+#   targets type-checks the native library for Android and iOS; it needs micromamba and Clang
 # shellcheck source=scripts/phones.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../scripts/phones.sh"
 
@@ -57,12 +60,92 @@ prints_example() {
   in_root env "${@:3}" timeout 180 "consumer/.build/debug/$1" | diff - "$2"
 }
 
+stentor=${STENTOR_BIN:-$target/debug/stentor}
+field() { python3 -c "import json, sys; c = json.load(sys.stdin); print($1)" <"$STENTOR_DIR/cluster.json"; }
+gateway() { field 'next(n["quic"] for n in c["nodes"] if n["role"] == "gateway")'; }
+
+start_cluster() {
+  [ -n "${STENTOR_BIN:-}" ] || scripts/cargo.sh build --quiet -p stentor-cli --bin stentor
+  export STENTOR_DIR=$scratch/cluster
+  trap '"$stentor" cluster down >/dev/null; rm -rf "$scratch"' EXIT
+  "$stentor" cluster up --brokers 1 --gateways 1 --shards 2 >/dev/null
+  "$stentor" admin config set encryption.mode=allow >/dev/null
+  cp "$(field 'c["ca"]')" "$scratch/ca.pem"
+}
+
+battery() {
+  local classes
+  classes=$(kotlin)
+  start_cluster
+  step "packets of an idle phone" env --chdir="$scratch" CA=ca.pem "GATEWAY=$(gateway)" \
+    "ida_phone=$("$stentor" token --user ida --device phone)" java -cp "$classes" checks.MainKt battery
+}
+
+# fetch ARTIFACT: prints the path of its file.
+fetch() {
+  local folder=$cache/phones/artifacts/${1//:/_}
+  [ -d "$folder" ] || maven dependency:copy "-Dartifact=$1" "-DoutputDirectory=$folder"
+  echo "$folder"/*
+}
+
+shrinks() {
+  mkdir "$scratch/dex" && jar --create --file "$scratch/sdk.jar" -C "$1/target/classes" . || return
+  java -cp "$(fetch com.android.tools:r8:8.13.19)" com.android.tools.r8.R8 --release --min-api 24 \
+    --lib "$(dirname "$(dirname "$(readlink -f "$(command -v java)")")")" \
+    --lib "$(fetch org.robolectric:android-all:7.0.0_r1-robolectric-r1)" --pg-conf clients/kotlin/android/proguard.txt \
+    --output "$scratch/dex" "$scratch"/{sdk.jar,jna/classes.jar} "$1"/target/dependency/{kotlin,annotations}*.jar
+}
+
+robolectric() {
+  local project=$scratch/robolectric aar
+  cp -R clients/kotlin/robolectric "$project"
+  maven --file "$project/pom.xml" "-Dstentor.version=$version" kotlin:compile dependency:copy-dependencies || return
+  for aar in "$project"/target/dependency/*.aar; do unzip -p "$aar" classes.jar >"$aar.jar"; done
+  mkdir "$project/systems"
+  ln -s "$(fetch org.robolectric:android-all:7.0.0_r1-robolectric-r1)" "$project"/target/dependency/android-all-*.jar "$project/systems"
+  java -cp "$project/target/classes:$project/target/dependency/*" -Drobolectric.offline=true \
+    -Drobolectric.usePreinstrumentedJars=false "-Drobolectric.dependency.dir=$project/systems" \
+    org.junit.runner.JUnitCore LifeCycleTest
+}
+
+check_android() {
+  local sdk=$cache/phones/sdk
+  kotlin >/dev/null
+  maven --file "$sdk/pom.xml" dependency:copy-dependencies
+  unzip -q "$(fetch "net.java.dev.jna:jna:$(basename "$sdk"/target/dependency/jna-*.jar .jar | cut -c5-):aar")" -d "$scratch/jna"
+  step "Android's API level 24" maven --file "$sdk/pom.xml" org.codehaus.mojo:animal-sniffer-maven-plugin:1.24:check \
+    -Danimal.sniffer.signature=net.sf.androidscents.signature:android-api-level-24:7.0_r2
+  step "JNA on pages of 16 KB" fits_large_pages "$scratch/jna/jni/arm64-v8a/libjnidispatch.so"
+  step "R8" shrinks "$sdk"
+  step "Robolectric" robolectric
+}
+
+# No NDK or Apple SDK is needed, because C files become empty objects and `cargo check` links nothing.
+targets() {
+  local rust=1.93.1 triple
+  local prefix=$cache/rust-phones-$rust
+  [ -x "$prefix/bin/cargo" ] ||
+    micromamba create --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge --no-deps "rust=$rust" \
+      rust-std-{x86_64-unknown-linux-gnu,aarch64-linux-android,aarch64-apple-ios}"=$rust"
+  mkdir -p "$prefix/iPhoneOS.sdk"
+  cat >"$prefix/cc" <<'END'
+#!/bin/sh
+case " $* " in *" -c "*) ;; *) exec clang "$@" ;; esac
+while [ $# -gt 0 ]; do [ "$1" != -o ] || : >"$2"; shift; done
+END
+  chmod +x "$prefix/cc"
+  for triple in aarch64-linux-android aarch64-apple-ios; do
+    step "types for $triple" env -u CARGO_BUILD_RUSTFLAGS -u RUSTC_WRAPPER "PATH=$prefix/bin:$PATH" "TARGET_CC=$prefix/cc" TARGET_AR=ar \
+      "SDKROOT=$prefix/iPhoneOS.sdk" IPHONEOS_DEPLOYMENT_TARGET=15.0 \
+      cargo check --quiet --locked -p stentor-ffi --target "$triple" --target-dir "$cache/phones/target"
+  done
+}
+
 swift() {
-  local library stentor=${STENTOR_BIN:-$target/debug/stentor} settings user commit token
+  local library settings user commit token
   [ "$(id -u)" = 0 ] || { echo "check Swift ... skipped: it needs root" && return; }
   install_swift
   library=$(dev_library)
-  [ -n "${STENTOR_BIN:-}" ] || scripts/cargo.sh build --quiet -p stentor-cli --bin stentor
   package_swift "$library" "$scratch"
   rm -r "$scratch/Stentor" && tar -xzf "$scratch"/stentor-swift-*.tar.gz -C "$scratch"
   cp -R clients/swift/{consumer,.swift-format} "$scratch"
@@ -74,14 +157,8 @@ swift() {
   done
   in_root swift build --package-path consumer
 
-  export STENTOR_DIR=$scratch/cluster
-  # shellcheck disable=SC2064 # the variable is local
-  trap "'$stentor' cluster down >/dev/null; rm -rf '$scratch'" EXIT
-  "$stentor" cluster up --brokers 1 --gateways 1 --shards 2 >/dev/null
-  "$stentor" admin config set encryption.mode=allow >/dev/null
-  field() { python3 -c "import json, sys; c = json.load(sys.stdin); print($1)" <"$STENTOR_DIR/cluster.json"; }
-  cp "$(field 'c["ca"]')" "$scratch/ca.pem"
-  settings=(CA=ca.pem "GATEWAY=$(field 'next(n["quic"] for n in c["nodes"] if n["role"] == "gateway")')")
+  start_cluster
+  settings=(CA=ca.pem "GATEWAY=$(gateway)")
   # A device can register only with a provider that the app has. Its address stays on this machine.
   openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out "$scratch/AuthKey_KEY1234567.p8"
   "$stentor" admin push set-apns "$scratch/AuthKey_KEY1234567.p8" --team-id TEAM123456 --topic org.example.chat \
@@ -98,7 +175,8 @@ swift() {
 }
 
 case ${1:-}:$# in
-  kotlin:1 | swift:1) "$1" ;;
-  *) sed -n '2,4s/^# //p' tests/phones.sh >&2 && exit 2 ;;
+  kotlin:1 | swift:1 | battery:1 | targets:1) "$1" ;;
+  android:1) check_android ;;
+  *) sed -n '2,7s/^# //p' tests/phones.sh >&2 && exit 2 ;;
 esac
 exit "$failed"

@@ -18,5 +18,10 @@ let package = Package(
   name: "Stentor",
   platforms: [.iOS(.v15), .macOS(.v12)],
   products: [.library(name: "Stentor", targets: ["Stentor"])],
-  targets: [native, .target(name: "Stentor", dependencies: ["StentorFFI"], linkerSettings: linking)]
+  targets: [
+    native,
+    .target(
+      name: "Stentor", dependencies: ["StentorFFI"], resources: [.copy("PrivacyInfo.xcprivacy")],
+      linkerSettings: linking),
+  ]
 )

@@ -153,7 +153,7 @@ test("100 sends that are queued offline survive two kills, and arrive once and i
   expect(texts).toEqual([...old, ...Array.from({ length: 100 }, (_, index) => `queued ${index + 1}`)]);
 });
 
-// It comes last, because it sets the app's policy.
+// These come last, because they set the app's policy.
 test("Kotlin and a browser exchange encrypted messages and files", async ({ newBrowser }) => {
   await setPolicy(cluster, "allow");
   const token = await cluster.token("webb");
@@ -175,4 +175,9 @@ test("Kotlin and a browser exchange encrypted messages and files", async ({ newB
 
   const stored = await byHttp(cluster, token, "Messages/History", { conversation, messagesOnly: true });
   expect(stored).toMatchObject({ events: [{ contentType: "message/mls" }, { contentType: "message/mls" }] });
+});
+
+test("an app starts on demand, pauses, decrypts a push in an extension, and queues changes", async () => {
+  await setPolicy(cluster, "allow");
+  await (await scenario("app", ["uma_phone", "vic_desk"])).finished();
 });

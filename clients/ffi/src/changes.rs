@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use stentor_client::{Incoming, encryption::Notice};
+use stentor_client::{Client, Incoming, encryption::Notice};
 use tokio::sync::{mpsc, watch};
 
 use crate::{
@@ -133,6 +133,7 @@ fn changes_inbox(incoming: &Incoming) -> bool {
         Incoming::CursorsMoved { read, .. } => !read.is_empty(),
         Incoming::Event { .. }
         | Incoming::ViewChanged { .. }
+        | Incoming::HistorySkipped { .. }
         | Incoming::Expired { .. }
         | Incoming::Ended { .. }
         | Incoming::Connected { .. }
@@ -142,31 +143,39 @@ fn changes_inbox(incoming: &Incoming) -> bool {
     }
 }
 
-/// Runs until the session ends.
-pub(crate) async fn pump(core: Arc<Core>) {
+/// Reads the current client until the session ends or is paused.
+pub(crate) fn pump(core: &Arc<Core>) -> impl Future<Output = ()> + Send + use<> {
     /// Ends the streams also after a panic.
-    struct End(Arc<Core>);
+    struct End(Arc<Core>, u64);
     impl Drop for End {
         fn drop(&mut self) {
-            let refusal = self.0.client.ended().cloned();
-            self.0.end(refusal.map_or_else(Failure::closed, |it| stentor_client::ClientError::Ended(it).into()));
+            if self.0.generation() == self.1 {
+                let refusal = self.0.client().ended().cloned();
+                self.0.end(refusal.map_or_else(Failure::closed, |it| stentor_client::ClientError::Ended(it).into()));
+            }
         }
     }
-    let _end = End(Arc::clone(&core));
-    while let Some(incoming) = core.client.next().await {
+    let (end, client, mut current) =
+        (End(Arc::clone(core), core.generation()), core.client(), core.current.subscribe());
+    async move {
+        let end = end;
+        let reading = async {
+            while let Some(incoming) = client.next().await {
+                pass_on(&end.0, &client, Arc::new(incoming)).await;
+            }
+        };
         tokio::select! {
             biased;
-            () = core.ended() => return,
-            () = pass_on(&core, Arc::new(incoming)) => {}
+            () = end.0.ended() => {}
+            _ = current.changed() => {}
+            () = reading => {}
         }
     }
 }
 
-async fn pass_on(core: &Core, incoming: Arc<Incoming>) {
+async fn pass_on(core: &Core, client: &Client, incoming: Arc<Incoming>) {
     match &*incoming {
-        Incoming::Connected { .. } if core.client.is_connected() => {
-            set_connection(&core.connection, Connection::Online)
-        }
+        Incoming::Connected { .. } if client.is_connected() => set_connection(&core.connection, Connection::Online),
         Incoming::Disconnected { reason } => {
             set_connection(&core.connection, Connection::Offline { cause: Some(reason.clone()) });
         }
@@ -183,13 +192,14 @@ async fn pass_on(core: &Core, incoming: Arc<Incoming>) {
         listeners.clone()
     };
     for listener in listeners {
-        for change in changes_of(&incoming, core.client.identity().map_or("", |me| me.user.as_str())) {
+        for change in changes_of(&incoming, client.identity().map_or("", |me| me.user.as_str())) {
             let _ = listener.send(change).await;
         }
     }
     match &*incoming {
-        Incoming::Event { conversation, event } => core.client.delivered(conversation, event.seq),
-        Incoming::Hidden { conversation, hidden } => core.client.delivered(conversation, hidden.to),
+        Incoming::Event { conversation, event } => client.delivered(conversation, event.seq),
+        Incoming::Hidden { conversation, hidden } => client.delivered(conversation, hidden.to),
+        Incoming::HistorySkipped { conversation, upto, .. } => client.delivered(conversation, *upto),
         _ => {}
     }
 }

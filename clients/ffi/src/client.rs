@@ -7,13 +7,14 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use stentor_client::{Client, ClientTls, ConversationId, Incoming};
+use stentor_client::{Builder, Client, ClientTls, ConversationId, Incoming};
 use tokio::sync::{broadcast, mpsc, watch};
 
 use crate::{
     changes::{self, Change},
     error::{Failure, Result, unsigned},
     messages::PendingSend,
+    pause::Current,
     runtime::{self, Task},
 };
 
@@ -22,7 +23,19 @@ const TIMELINE_BACKLOG: usize = 512;
 /// How long a sign-out waits for a connection. An app that has just started or woken up has none yet.
 const SIGN_OUT_CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
-#[derive(uniffi::Record)]
+/// With `SyncMode::OnDemand`, a conversation that is further behind skips to its newest events.
+const MAX_BACKLOG: u64 = 200;
+
+/// What a client downloads.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, uniffi::Enum)]
+pub enum SyncMode {
+    /// Every event of every conversation, from the first one on.
+    Everything,
+    /// The inbox, new events, and what timelines show. Use it for an app.
+    OnDemand,
+}
+
+#[derive(Clone, uniffi::Record)]
 pub struct Options {
     /// Each is `host:port` for QUIC or else WebSocket, or `wss://host:port` for WebSocket alone.
     pub gateways: Vec<String>,
@@ -92,6 +105,10 @@ struct Tokens {
 }
 
 impl Tokens {
+    fn new(source: Arc<dyn NativeTokenSource>) -> Arc<Self> {
+        Arc::new(Self { source: Mutex::new(Some(source)), last: Mutex::default() })
+    }
+
     async fn next(self: Arc<Self>) -> std::result::Result<String, String> {
         let source = self.source.lock().clone().ok_or("the client is closed")?;
         let (reply, mut replied) = mpsc::channel(1);
@@ -104,7 +121,8 @@ impl Tokens {
 
 /// What the library's tasks share.
 pub(crate) struct Core {
-    pub(crate) client: Client,
+    pub(crate) current: watch::Sender<Current>,
+    pub(crate) settings: Settings,
     pub(crate) connection: watch::Sender<Connection>,
     pub(crate) listeners: Mutex<Vec<mpsc::Sender<Change>>>,
     pub(crate) timelines: broadcast::Sender<Arc<Incoming>>,
@@ -114,20 +132,29 @@ pub(crate) struct Core {
     /// Each new send before it enters the outbox, since it can leave the outbox before a timeline has looked.
     pub(crate) enqueued: broadcast::Sender<PendingSend>,
     pub(crate) typed: Mutex<Option<(ConversationId, Instant)>>,
-    tokens: Arc<Tokens>,
-    /// Closing waits for a sign-out, which would otherwise delete the store of the next client.
-    closing: tokio::sync::Mutex<()>,
+    /// Held to pause, resume, close or sign out. A sign-out would otherwise delete the store of the next client.
+    pub(crate) closing: tokio::sync::Mutex<()>,
 }
 
 impl Core {
     /// The first end stays.
     pub(crate) fn end(&self, failure: Failure) {
         set_connection(&self.connection, Connection::Ended { failure });
-        let source = self.tokens.source.lock().take();
+        let source = self.settings.tokens.source.lock().take();
         drop(source);
     }
 
+    /// The Rust client. A pause closes it, and a resume replaces it.
+    pub(crate) fn client(&self) -> Client {
+        self.current.borrow().client.clone()
+    }
+
     pub(crate) fn check_open(&self) -> Result<()> {
+        self.check_not_ended()?;
+        if self.current.borrow().is_paused() { Err(Failure::paused().into()) } else { Ok(()) }
+    }
+
+    pub(crate) fn check_not_ended(&self) -> Result<()> {
         match &*self.connection.borrow() {
             Connection::Ended { failure } => Err(failure.clone().into()),
             _ => Ok(()),
@@ -142,25 +169,27 @@ impl Core {
     async fn close(&self) {
         let _closing = self.closing.lock().await;
         self.end(Failure::closed());
-        self.client.close().await;
+        self.client().close().await;
     }
 
     /// Skips the backoff, and waits until the client is online or has ended.
     async fn connect_now(&self) {
-        if !self.client.is_connected() && self.client.reconnect().await.is_ok() {
+        if !self.client().is_connected() && self.client().reconnect().await.is_ok() {
             let _ = self.connection.subscribe().wait_for(|state| !matches!(state, Connection::Offline { .. })).await;
         }
     }
 
-    async fn sign_out(&self) -> Result<()> {
+    async fn sign_out(self: &Arc<Self>) -> Result<()> {
         let _closing = self.closing.lock().await;
         // After `shut_down`, the file may belong to another client.
         if matches!(&*self.connection.borrow(), Connection::Ended { failure } if *failure == Failure::closed()) {
             return Err(Failure::closed().into());
         }
+        // Without its store, the client only fails to revoke the token.
+        let _ = self.reopen().await;
         let _ = tokio::time::timeout(SIGN_OUT_CONNECT_TIMEOUT, self.connect_now()).await;
-        let token = self.tokens.last.lock().clone();
-        let result = self.client.sign_out(&token).await;
+        let token = self.settings.tokens.last.lock().clone();
+        let result = self.client().sign_out(&token).await;
         self.end(Failure::closed());
         Ok(result?)
     }
@@ -203,7 +232,7 @@ impl NativeClient {
         F: Future<Output = Result<T>> + Send + 'static,
     {
         self.core().check_open()?;
-        Task::spawn(Box::pin(call(self.core().client.clone())))?.await
+        Task::spawn(self.core().until_paused(Box::pin(call(self.core().client()))))?.await
     }
 
     /// Like [`Self::run`], for a call that can change the inbox without an event.
@@ -218,34 +247,66 @@ impl NativeClient {
     }
 }
 
-async fn open(
-    options: Options,
-    roots: Option<Vec<Vec<u8>>>,
-    source: Arc<dyn NativeTokenSource>,
-) -> Result<Arc<Session>> {
-    let tls = match (options.authority, roots) {
-        (Some(pem), _) => ClientTls::of_pem(&pem),
-        (None, Some(roots)) => ClientTls::of_roots(roots),
-        (None, None) => ClientTls::platform(),
-    };
-    let tokens = Arc::new(Tokens { source: Mutex::new(Some(source)), last: Mutex::default() });
+/// What opens the Rust client, at the start and after each pause.
+pub(crate) struct Settings {
+    pub(crate) options: Options,
+    pub(crate) mode: SyncMode,
+    tls: ClientTls,
+    tokens: Arc<Tokens>,
+}
+
+impl Settings {
+    pub(crate) fn new(
+        options: Options,
+        roots: Option<Vec<Vec<u8>>>,
+        source: Arc<dyn NativeTokenSource>,
+        mode: SyncMode,
+    ) -> Result<Self> {
+        let tls = match (&options.authority, roots) {
+            (Some(pem), _) => ClientTls::of_pem(pem),
+            (None, Some(roots)) => ClientTls::of_roots(roots),
+            (None, None) => ClientTls::platform(),
+        };
+        let tls = tls.map_err(|error| Failure::local("BAD_OPTION", error))?;
+        Ok(Self { options, mode, tls, tokens: Tokens::new(source) })
+    }
+
+    /// A client without a store, which follows nothing.
+    pub(crate) fn builder(&self) -> Result<Builder> {
+        let (options, tokens) = (&self.options, Arc::clone(&self.tokens));
+        Ok((options.gateways.iter().fold(Client::builder(), |builder, address| builder.gateway(address)))
+            .tls(self.tls.clone())
+            .token_source(move || Arc::clone(&tokens).next())
+            .agent(concat!("stentor-ffi/", env!("CARGO_PKG_VERSION")))
+            .device(&options.device)
+            .device_kind(&options.device_kind)
+            .request_timeout(Duration::from_millis(unsigned("requestTimeoutMs", options.request_timeout_ms)?))
+            .save_battery())
+    }
+
+    pub(crate) async fn open(&self, connection: &watch::Sender<Connection>) -> Result<Client> {
+        let connection = connection.clone();
+        let builder = (self.builder()?)
+            .on_failure(move |cause| set_connection(&connection, Connection::Offline { cause: Some(cause.into()) }))
+            .cache_bytes(unsigned("cacheBytes", self.options.cache_bytes)?)
+            .follow_all()
+            .follow_reads()
+            .inbox_fields()
+            .store(&self.options.store)
+            .encryption();
+        let builder = match self.mode {
+            SyncMode::Everything => builder,
+            SyncMode::OnDemand => builder.skip_history().max_backlog(MAX_BACKLOG),
+        };
+        Ok(Box::pin(builder.open()).await?)
+    }
+}
+
+async fn open(settings: Settings) -> Result<Arc<Session>> {
     let connection = watch::Sender::new(Connection::Offline { cause: None });
-    let (asked, told) = (Arc::clone(&tokens), connection.clone());
-    let builder = (options.gateways.iter().fold(Client::builder(), |builder, address| builder.gateway(address)))
-        .tls(tls.map_err(|error| Failure::local("BAD_OPTION", error))?)
-        .token_source(move || Arc::clone(&asked).next())
-        .on_failure(move |cause| set_connection(&told, Connection::Offline { cause: Some(cause.into()) }))
-        .agent(concat!("stentor-ffi/", env!("CARGO_PKG_VERSION")))
-        .device(options.device)
-        .device_kind(options.device_kind)
-        .request_timeout(Duration::from_millis(unsigned("requestTimeoutMs", options.request_timeout_ms)?))
-        .cache_bytes(unsigned("cacheBytes", options.cache_bytes)?)
-        .follow_all()
-        .follow_reads()
-        .store(options.store)
-        .encryption();
     let core = Arc::new(Core {
-        client: builder.open().await?,
+        current: watch::Sender::new(Current::new(settings.open(&connection).await?)),
+        settings,
         connection,
         listeners: Mutex::default(),
         timelines: broadcast::Sender::new(TIMELINE_BACKLOG),
@@ -253,10 +314,9 @@ async fn open(
         outbox: watch::Sender::default(),
         enqueued: broadcast::Sender::new(TIMELINE_BACKLOG),
         typed: Mutex::default(),
-        tokens,
         closing: tokio::sync::Mutex::default(),
     });
-    runtime::detach(changes::pump(Arc::clone(&core)));
+    runtime::detach(changes::pump(&core));
     Ok(Arc::new(Session(core)))
 }
 
@@ -268,26 +328,32 @@ impl NativeClient {
         options: Options,
         roots: Option<Vec<Vec<u8>>>,
         tokens: Arc<dyn NativeTokenSource>,
+        mode: SyncMode,
     ) -> Result<Arc<Self>> {
-        let session = Task::spawn(Box::pin(open(options, roots, tokens)))?.await?;
+        let opening = async move { Box::pin(open(Settings::new(options, roots, tokens, mode)?)).await };
+        let session = Task::spawn(opening)?.await?;
         Ok(Arc::new(Self { session }))
     }
 
     pub fn identity(&self) -> Option<Identity> {
-        let me = self.core().client.identity()?;
+        let client = self.core().client();
+        let me = client.identity()?;
         Some(Identity { app: me.app.to_string(), user: me.user.to_string(), device: me.device.to_string() })
     }
 
     pub fn set_foreground(&self, is_foreground: bool) {
-        self.core().client.set_foreground(is_foreground);
+        self.core().update_current(|current| {
+            current.is_foreground = Some(is_foreground);
+            current.client.set_foreground(is_foreground);
+        });
         // A suspended app wakes up in the middle of its backoff.
-        if is_foreground && !self.core().client.is_connected() {
+        if is_foreground && !self.core().client().is_connected() {
             self.reconnect();
         }
     }
 
     pub fn reconnect(&self) {
-        let client = self.core().client.clone();
+        let client = self.core().client();
         runtime::detach(async move { drop(client.reconnect().await) });
     }
 

@@ -45,6 +45,10 @@ impl Failure {
         Self::local("CLOSED", ClientError::Closed)
     }
 
+    pub(crate) fn paused() -> Self {
+        Self { retryable: true, ..Self::local("PAUSED", "the client is paused") }
+    }
+
     pub(crate) fn of_store(error: &StoreError) -> Self {
         match error {
             StoreError::InUse { .. } => Self { retryable: true, ..Self::local("STORE_IN_USE", error) },

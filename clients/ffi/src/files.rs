@@ -73,7 +73,7 @@ pub struct Upload {
 }
 
 impl Upload {
-    fn checked(self) -> Result<sdk::Upload> {
+    pub(crate) fn checked(self) -> Result<sdk::Upload> {
         let mut upload = sdk::Upload::new(self.name);
         upload.content_type = self.content_type;
         upload.kind = KINDS.iter().find(|(own, _)| Some(*own) == self.kind).map(|(_, kind)| *kind);
@@ -180,7 +180,7 @@ impl NativeClient {
         let report = move |at: sdk::Progress| {
             reports.send_replace(TransferProgress { done: signed(at.done), total: signed(at.total) });
         };
-        let task = Some(Task::spawn(Box::pin(transfer(core.client.clone(), Box::new(report))))?);
+        let task = Some(Task::spawn(core.until_paused(Box::pin(transfer(core.client(), Box::new(report)))))?);
         Ok(NativeStream::new(&self.session, Transfer { core, progress, task }))
     }
 }

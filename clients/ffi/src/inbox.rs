@@ -1,6 +1,6 @@
 //! The inbox as a stream of its states, and new conversations.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use stentor_client::{Client, ConversationId, encryption::UNDECRYPTABLE_TYPE, rpc};
 use tokio::{
@@ -65,6 +65,9 @@ pub struct InboxEntry {
     pub draft: String,
     pub last_message: Option<MessagePreview>,
     pub activity_ms: i64,
+    /// The conversation's custom fields.
+    #[uniffi(default)]
+    pub fields: HashMap<String, String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, uniffi::Record)]
@@ -79,7 +82,7 @@ pub struct MessagePreview {
     pub undecryptable: bool,
 }
 
-fn preview(event: rpc::Event) -> MessagePreview {
+pub(crate) fn preview(event: rpc::Event) -> MessagePreview {
     MessagePreview {
         seq: signed(event.seq),
         sender: event.sender,
@@ -116,6 +119,7 @@ fn entry(entry: rpc::InboxEntry, me: &str) -> InboxEntry {
         draft: view.draft,
         last_message: entry.last_message.map(preview),
         activity_ms: signed(entry.activity_ms),
+        fields: details.fields.into_iter().collect(),
     }
 }
 
@@ -124,7 +128,7 @@ async fn read(client: &Client, filter: InboxFilter, limit: usize) -> Result<(Inb
     let mut request = rpc::InboxRequest::default();
     (request.unread, request.favourites) = (filter == InboxFilter::Unread, filter == InboxFilter::Favourites);
     (request.archived, request.requests) = (filter == InboxFilter::Archived, filter == InboxFilter::Requests);
-    request.allow_partial = Some(true);
+    (request.allow_partial, request.with_fields) = (Some(true), true);
     let (mut inbox, mut changes_ms, mut is_partial) = (Inbox::default(), None, false);
     // Pages can be shorter than their limit.
     for _ in 0..limit {
@@ -173,7 +177,7 @@ impl States {
         loop {
             let Some(read_at) = self.read_at else {
                 self.read_at = Some(Instant::now());
-                match read(&self.core.client.local(), self.filter, self.limit).await {
+                match read(&self.core.client().local(), self.filter, self.limit).await {
                     Ok((stored, ..)) => return Ok(stored),
                     Err(_) => continue,
                 }
@@ -187,13 +191,18 @@ impl States {
             }
             self.changed.mark_unchanged();
             self.read_at = Some(Instant::now());
-            match read(&self.core.client, self.filter, self.limit).await.map_err(|error| error.failure()) {
+            let (generation, client) = (self.core.generation(), self.core.client());
+            match read(&client, self.filter, self.limit).await.map_err(|error| error.failure()) {
+                // A resume causes the next read.
+                Err(_) if self.core.generation() != generation || self.core.current.borrow().is_paused() => {
+                    self.wait = None
+                }
                 Ok((mut inbox, changes_ms, is_partial)) => {
                     self.wait = changes_ms.map(until);
                     if is_partial {
                         self.wait = Some(self.wait.map_or(PARTIAL_RETRY, |wait| wait.min(PARTIAL_RETRY)));
                         // The store has these entries now, and the last known ones of the unavailable shards.
-                        let stored = read(&self.core.client.local(), self.filter, self.limit).await;
+                        let stored = read(&self.core.client().local(), self.filter, self.limit).await;
                         inbox = stored.map_or(inbox, |(stored, ..)| stored);
                     }
                     if self.last.as_ref() != Some(&inbox) {
@@ -202,7 +211,7 @@ impl States {
                 }
                 Err(failure) if is_temporary(&failure) => self.wait = Some(RETRY_AFTER),
                 // The end of the session ends the stream without an error.
-                Err(failure) if failure.reason == "CLOSED" || self.core.client.ended().is_some() => self.wait = None,
+                Err(failure) if failure.reason == "CLOSED" || self.core.client().ended().is_some() => self.wait = None,
                 Err(failure) => return Err(failure.into()),
             }
         }

@@ -6,7 +6,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use stentor_client::{self as sdk, ClientId, ConversationId, Extras, SendHandle, SendOptions, Seq, rpc};
+use stentor_client::{
+    self as sdk, ClientId, ConversationId, Extras, SendHandle, SendOptions, Seq, rpc, store::LocalFile,
+};
 
 use crate::{
     client::{Core, NativeClient, conversation_id},
@@ -70,19 +72,23 @@ pub struct PendingSend {
     pub time_ms: i64,
     /// It is unset while the client keeps trying. A failed send stays until it is cancelled.
     pub failure: Option<Failure>,
+    /// The paths of its local files, until all of them are uploaded.
+    #[uniffi(default = [])]
+    pub uploads: Vec<String>,
 }
 
 impl From<sdk::store::PendingSend> for PendingSend {
     fn from(pending: sdk::store::PendingSend) -> Self {
-        let sdk::store::PendingSend { conversation, message, options, extras, failure, .. } = pending;
-        Self::new(&conversation, Outgoing(message, options, extras), failure.map(Into::into))
+        let sdk::store::PendingSend { conversation, message, options, extras, uploads, failure, .. } = pending;
+        Self::new(&conversation, Outgoing(message, options, extras), uploads, failure.map(Into::into))
     }
 }
 
 impl PendingSend {
-    fn new(
+    pub(crate) fn new(
         conversation: &ConversationId,
         Outgoing(message, options, extras): Outgoing,
+        uploads: Vec<LocalFile>,
         failure: Option<Failure>,
     ) -> Self {
         let text = text_of(&message.content_type, &message.body);
@@ -91,6 +97,7 @@ impl PendingSend {
             client_id: message.client_id.as_ref().map(ToString::to_string).unwrap_or_default(),
             time_ms: signed(message.sent_at_ms),
             failure,
+            uploads: uploads.into_iter().map(|file| file.path.to_string_lossy().into_owned()).collect(),
             message: Message {
                 text: text.unwrap_or_default().into(),
                 entities: text::from_utf8(text.unwrap_or_default(), &options.entities),
@@ -136,12 +143,17 @@ pub(crate) fn seq(seq: i64) -> Result<Seq> {
     unsigned("seq", seq).map(Seq)
 }
 
-fn client_id_of(handle: &SendHandle) -> String {
+pub(crate) fn client_id_of(handle: &SendHandle) -> String {
     handle.client_id().map(ToString::to_string).unwrap_or_default()
 }
 
 impl Core {
-    async fn enqueue(self: &Arc<Self>, conversation: ConversationId, mut send: Outgoing) -> Result<SendHandle> {
+    pub(crate) async fn enqueue(
+        self: &Arc<Self>,
+        conversation: ConversationId,
+        mut send: Outgoing,
+        files: Vec<LocalFile>,
+    ) -> Result<SendHandle> {
         self.check_open()?;
         let client_id = match &send.0.client_id {
             Some(id) => id.to_string(),
@@ -151,10 +163,10 @@ impl Core {
         if send.0.sent_at_ms == 0 {
             send.0.sent_at_ms = now_ms();
         }
-        let _ = self.enqueued.send(PendingSend::new(&conversation, send.clone(), None));
+        let _ = self.enqueued.send(PendingSend::new(&conversation, send.clone(), files.clone(), None));
         let (core, Outgoing(message, options, extras)) = (Arc::clone(self), send);
         runtime::finish(async move {
-            let queued = core.client.send_pipelined_with_extras(&conversation, message, options, extras).await;
+            let queued = core.client().enqueue_with_files(&conversation, message, options, extras, files).await;
             match queued {
                 Ok(_) => core.outbox.send_modify(|_| ()),
                 Err(_) => core.withdraw(client_id),
@@ -166,7 +178,7 @@ impl Core {
 
     /// Returns the result with the client id.
     pub(crate) async fn send(self: &Arc<Self>, to: ConversationId, send: Outgoing) -> Result<(sdk::Sent, String)> {
-        self.result_of(self.enqueue(to, send).await?).await
+        self.result_of(self.enqueue(to, send, Vec::new()).await?).await
     }
 
     /// If this is dropped, a refusal stays in the outbox.
@@ -213,12 +225,12 @@ impl NativeClient {
 
     /// Like `send`, for Swift, which can cancel only a stream.
     pub async fn start_send(&self, conversation: String, message: Message) -> Result<Arc<NativeStream>> {
-        let handle = self.core().enqueue(conversation_id(&conversation)?, message.try_into()?).await?;
+        let handle = self.core().enqueue(conversation_id(&conversation)?, message.try_into()?, Vec::new()).await?;
         Ok(NativeStream::new(&self.session, Sending(Arc::clone(self.core()), Some(handle))))
     }
 
     pub async fn enqueue(&self, conversation: String, message: Message) -> Result<String> {
-        Ok(client_id_of(&self.core().enqueue(conversation_id(&conversation)?, message.try_into()?).await?))
+        self.enqueue_with_files(conversation, message, Vec::new()).await
     }
 
     pub async fn pending_sends(&self) -> Result<Vec<PendingSend>> {
@@ -278,9 +290,9 @@ impl NativeClient {
     pub fn read(&self, conversation: String, seq: i64) -> Result<()> {
         let core = self.core();
         core.check_open()?;
-        core.client.read(&conversation_id(&conversation)?, self::seq(seq)?);
+        core.client().read(&conversation_id(&conversation)?, self::seq(seq)?);
         // Online, the server's response tells of the change.
-        if !core.client.is_connected() {
+        if !core.client().is_connected() {
             core.inbox_changed.send_replace(());
         }
         Ok(())
@@ -291,9 +303,9 @@ impl NativeClient {
         core.check_open()?;
         let mut typed = core.typed.lock();
         let is_recent = typed.as_ref().is_some_and(|(last, at)| *last == id && at.elapsed() < TYPING_INTERVAL);
-        if !is_recent && core.client.is_connected() {
+        if !is_recent && core.client().is_connected() {
             *typed = Some((id.clone(), Instant::now()));
-            let client = core.client.clone();
+            let client = core.client();
             runtime::detach(async move { drop(client.signal(&id, TYPING, "").await) });
         }
         Ok(())

@@ -1,4 +1,6 @@
-//! Presence and push registration.
+//! Profiles, presence and push registration.
+
+use std::collections::HashMap;
 
 use stentor_client::{self as sdk, UserId, rpc};
 
@@ -47,6 +49,24 @@ pub enum PushProvider {
     Custom,
 }
 
+#[derive(Debug, Clone, PartialEq, Eq, uniffi::Record)]
+pub struct Profile {
+    pub user: String,
+    /// Empty if the user has set none.
+    pub name: String,
+    /// A URL, or `avatar:` and a hash for an image that `Users/GetAvatar` returns.
+    pub picture: String,
+    pub fields: HashMap<String, String>,
+}
+
+impl From<sdk::UserProfile> for Profile {
+    fn from(it: sdk::UserProfile) -> Self {
+        let sdk::Profile { name, picture, fields } = it.profile.unwrap_or_default();
+        let (name, picture) = (name.unwrap_or_default(), picture.unwrap_or_default());
+        Self { user: it.user, name, picture, fields: fields.into_iter().collect() }
+    }
+}
+
 pub(crate) fn user_id(user: &str) -> Result<UserId> {
     Ok(UserId::from_field("user", user)?)
 }
@@ -56,7 +76,24 @@ impl NativeClient {
     pub async fn watch_presence(&self, conversations: Vec<String>, users: Vec<String>) -> Result<()> {
         let conversations = conversations.iter().map(|id| conversation_id(id)).collect::<Result<Vec<_>>>()?;
         let users = users.iter().map(|user| user_id(user)).collect::<Result<Vec<_>>>()?;
+        self.core().check_open()?;
+        self.core().update_current(|current| current.watched = Some((conversations.clone(), users.clone())));
         self.run(|client| async move { Ok(client.watch_presence(&conversations, &users).await?) }).await
+    }
+
+    pub async fn profiles(&self, users: Vec<String>) -> Result<Vec<Profile>> {
+        let users = users.iter().map(|user| user_id(user)).collect::<Result<Vec<_>>>()?;
+        self.run(|client| async move { Ok(client.profiles(&users).await?.into_iter().map(Into::into).collect()) }).await
+    }
+
+    pub async fn update_profile(
+        &self,
+        name: Option<String>,
+        picture: Option<String>,
+        fields: HashMap<String, String>,
+    ) -> Result<()> {
+        let profile = sdk::Profile { name, picture, fields: fields.into_iter().collect() };
+        self.run(|client| async move { Ok(client.update_profile(profile).await?) }).await
     }
 
     pub async fn set_presence(&self, state: PresenceState, text: String) -> Result<()> {

@@ -14,10 +14,12 @@ use tokio::{
 };
 
 use crate::{
-    client::{NativeClient, Session, conversation_id},
+    client::{NativeClient, Session, SyncMode, conversation_id},
     error::{Failure, Result, signed},
     event::Event,
     messages::{PendingSend, seq},
+    pause::Current,
+    queued::PendingChange,
     runtime::Task,
     stream::{NativeItem, NativeStream, Source},
 };
@@ -32,7 +34,7 @@ const BATCH: usize = 256;
 /// What a screen shows of a conversation or a thread.
 #[derive(Debug, Clone, Default, PartialEq, uniffi::Record)]
 pub struct TimelineState {
-    /// At most 150, the oldest first, with edits, deletions and reactions applied.
+    /// At most 150, the oldest first, with edits, deletions and reactions applied, also the user's queued ones.
     pub events: Vec<Event>,
     /// The user's sends that are not among the events yet. Show them last.
     pub pending: Vec<PendingSend>,
@@ -67,6 +69,9 @@ struct Window {
     conversation: ConversationId,
     timeline: sdk::Timeline,
     incoming: broadcast::Receiver<Arc<Incoming>>,
+    current: watch::Receiver<Current>,
+    /// That of the timeline's client.
+    generation: u64,
     is_at_end: watch::Receiver<bool>,
     is_live_room: bool,
     loaded: bool,
@@ -76,14 +81,19 @@ struct Window {
 impl Window {
     async fn run(mut self, mut requests: mpsc::Receiver<Request>, states: &watch::Sender<TimelineState>) {
         loop {
-            let read = if self.loaded { self.timeline.refresh().await } else { self.timeline.latest().await };
+            let read = self.read().await;
             self.loaded |= read.is_ok();
+            if read.is_err() && self.current.has_changed().unwrap_or(false) {
+                continue;
+            }
             self.failure = read.err().map(Into::into);
             states.send_replace(self.state());
             let retries = self.failure.as_ref().is_some_and(is_temporary);
             let vanishes = self.timeline.vanishes_at().map(|at| until(at.0));
             let wait = vanishes.into_iter().chain(retries.then_some(RETRY_AFTER)).min();
+            let mut current = self.current.clone();
             tokio::select! {
+                Ok(()) = current.changed() => {}
                 request = requests.recv() => {
                     let Some((load, reply)) = request else { return };
                     let result = self.load(load).await;
@@ -96,6 +106,19 @@ impl Window {
             // What was removed must not stay on the screen while the refresh waits.
             states.send_replace(self.state());
         }
+    }
+
+    /// Brings the window up to date. It waits for the end of a pause.
+    async fn read(&mut self) -> std::result::Result<(), ClientError> {
+        let (client, generation) = {
+            let current = self.current.wait_for(|it| !it.is_paused()).await.map_err(|_| ClientError::Closed)?;
+            (current.client.clone(), current.generation)
+        };
+        if generation != self.generation {
+            self.timeline.set_client(&client).await?;
+            self.generation = generation;
+        }
+        if self.loaded { self.timeline.refresh().await } else { self.timeline.latest().await }
     }
 
     /// Applies the session's items until one concerns this timeline, and then those that are waiting.
@@ -171,6 +194,8 @@ struct States {
     enqueued: broadcast::Receiver<PendingSend>,
     /// The sends in their order. One that is not in the outbox waits for its event until a deadline.
     sends: Vec<(PendingSend, Option<Instant>)>,
+    /// The changes in their order. One that has left the outbox is shown until the window changes, or until a deadline.
+    changes: Vec<(PendingChange, Option<Instant>)>,
     last: Option<TimelineState>,
 }
 
@@ -181,10 +206,8 @@ impl States {
     }
 
     /// Adds the new sends, and returns those in the outbox by client id.
-    fn read_outbox(&mut self) -> HashMap<String, PendingSend> {
-        let queued = self.of.session.0.client.pending_sends().into_iter();
-        let queued = queued.filter(|send| send.conversation == self.of.conversation).map(PendingSend::from);
-        let queued: Vec<_> = queued.filter(|send| self.is_here(send)).collect();
+    fn read_outbox(&mut self, mut queued: Vec<PendingSend>) -> HashMap<String, PendingSend> {
+        queued.retain(|send| self.is_here(send));
         let mut enqueued: Vec<_> = (0..self.enqueued.len()).filter_map(|_| self.enqueued.try_recv().ok()).collect();
         enqueued.retain(|send| self.is_here(send));
 
@@ -196,11 +219,26 @@ impl States {
         queued.into_iter().map(|send| (send.client_id.clone(), send)).collect()
     }
 
+    /// Applies the queued changes, and those whose event is on its way.
+    fn apply_changes(&mut self, queued: Vec<PendingChange>, withdrawn: &VecDeque<String>, state: &mut TimelineState) {
+        let (now, has_moved) = (Instant::now(), self.last.as_ref().is_some_and(|last| last.upto != state.upto));
+        let ids: HashSet<_> = queued.iter().map(|it| it.client_id.clone()).collect();
+        self.changes.retain_mut(|(change, deadline)| {
+            let has_left = !ids.contains(&change.client_id) && !withdrawn.contains(&change.client_id);
+            has_left && !has_moved && *deadline.get_or_insert(now + ECHO_TIMEOUT) > now
+        });
+        let is_here = |it: &PendingChange| it.conversation == self.of.conversation.as_str() && it.failure.is_none();
+        self.changes.extend(queued.into_iter().filter(is_here).map(|change| (change, None)));
+        self.changes.iter().for_each(|(change, _)| change.apply(&mut state.events));
+    }
+
     fn current(&mut self) -> TimelineState {
         let withdrawn = self.outbox.borrow_and_update().clone();
-        let mut queued = self.read_outbox();
+        let (outbox, client) = (self.of.session.0.outbox_now(), self.of.session.0.client());
+        let mut queued = self.read_outbox(outbox.sends);
         let mut state = self.window.borrow_and_update().clone();
-        let me = self.of.session.0.client.identity().map_or("", |me| me.user.as_str());
+        self.apply_changes(outbox.changes, &withdrawn, &mut state);
+        let me = client.identity().map_or("", |me| me.user.as_str());
         let has_event = |id: &str| state.events.iter().any(|event| event.client_id == id && event.sender == me);
 
         // The outbox is in order, so an event of a later send means that the window has moved past the earlier ones.
@@ -229,7 +267,8 @@ impl Source for States {
                 self.last = Some(state.clone());
                 return Ok(Some(NativeItem::OfTimeline { state }));
             }
-            let expires = self.sends.iter().filter_map(|(_, deadline)| *deadline).min();
+            let expires =
+                self.sends.iter().filter_map(|it| it.1).chain(self.changes.iter().filter_map(|it| it.1)).min();
             tokio::select! {
                 _ = self.window.changed() => {}
                 _ = self.outbox.changed() => {}
@@ -253,20 +292,26 @@ pub struct NativeTimeline {
 
 #[uniffi::export]
 impl NativeClient {
-    pub fn timeline(&self, conversation: String, thread: Option<i64>) -> Result<Arc<NativeTimeline>> {
-        let conversation = conversation_id(&conversation)?;
-        self.core().check_open()?;
+    pub fn timeline(
+        &self,
+        conversation: String,
+        thread: Option<i64>,
+        without_thread_replies: bool,
+    ) -> Result<Arc<NativeTimeline>> {
+        let (conversation, generation) = (conversation_id(&conversation)?, self.core().generation());
+        self.core().check_not_ended()?;
         let (thread, mut options) = (thread.map(seq).transpose()?, TimelineOptions::default());
-        options.thread = thread;
-        let timeline = self.core().client.timeline(&conversation, options);
-        self.start_timeline(conversation, thread, timeline, false)
+        (options.thread, options.without_thread_replies) = (thread, without_thread_replies);
+        options.folded = without_thread_replies || self.core().settings.mode == SyncMode::OnDemand;
+        let timeline = self.core().client().timeline(&conversation, options);
+        self.start_timeline(conversation, thread, (timeline, generation), false)
     }
 
     pub async fn live_room(&self, conversation: String) -> Result<Arc<NativeTimeline>> {
         let conversation = conversation_id(&conversation)?;
-        let id = conversation.clone();
+        let (id, generation) = (conversation.clone(), self.core().generation());
         let timeline = self.run(|client| async move { Ok(client.live_room(&id, <_>::default()).await?) }).await?;
-        self.start_timeline(conversation, None, timeline, true)
+        self.start_timeline(conversation, None, (timeline, generation), true)
     }
 
     pub async fn applaud(&self, conversation: String, reaction: i32) -> Result<()> {
@@ -280,7 +325,7 @@ impl NativeClient {
         &self,
         conversation: ConversationId,
         thread: Option<Seq>,
-        timeline: sdk::Timeline,
+        (timeline, generation): (sdk::Timeline, u64),
         is_live_room: bool,
     ) -> Result<Arc<NativeTimeline>> {
         let core = Arc::clone(self.core());
@@ -290,6 +335,8 @@ impl NativeClient {
             conversation: conversation.clone(),
             timeline,
             incoming: core.timelines.subscribe(),
+            current: core.current.subscribe(),
+            generation,
             is_at_end: is_at_end.subscribe(),
             is_live_room,
             loaded: false,
@@ -316,6 +363,7 @@ impl NativeTimeline {
             outbox: self.session.0.outbox.subscribe(),
             enqueued: self.session.0.enqueued.subscribe(),
             sends: Vec::new(),
+            changes: Vec::new(),
             last: None,
         };
         NativeStream::new(&self.session, states)

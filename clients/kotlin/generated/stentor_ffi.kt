@@ -718,6 +718,9 @@ internal interface UniffiForeignFutureCompleteVoid : com.sun.jna.Callback {
 internal interface UniffiCallbackInterfaceNativeTokenSourceMethod0 : com.sun.jna.Callback {
     fun callback(`uniffiHandle`: Long,`reply`: Long,`uniffiOutReturn`: Pointer,uniffiCallStatus: UniffiRustCallStatus,)
 }
+internal interface UniffiCallbackInterfaceNativeLoggerMethod0 : com.sun.jna.Callback {
+    fun callback(`uniffiHandle`: Long,`level`: RustBuffer.ByValue,`line`: RustBuffer.ByValue,`uniffiOutReturn`: Pointer,uniffiCallStatus: UniffiRustCallStatus,)
+}
 @Structure.FieldOrder("uniffiFree", "uniffiClone", "request")
 internal open class UniffiVTableCallbackInterfaceNativeTokenSource(
     @JvmField internal var `uniffiFree`: UniffiCallbackInterfaceFree? = null,
@@ -734,6 +737,25 @@ internal open class UniffiVTableCallbackInterfaceNativeTokenSource(
         `uniffiFree` = other.`uniffiFree`
         `uniffiClone` = other.`uniffiClone`
         `request` = other.`request`
+    }
+
+}
+@Structure.FieldOrder("uniffiFree", "uniffiClone", "log")
+internal open class UniffiVTableCallbackInterfaceNativeLogger(
+    @JvmField internal var `uniffiFree`: UniffiCallbackInterfaceFree? = null,
+    @JvmField internal var `uniffiClone`: UniffiCallbackInterfaceClone? = null,
+    @JvmField internal var `log`: UniffiCallbackInterfaceNativeLoggerMethod0? = null,
+) : Structure() {
+    class UniffiByValue(
+        `uniffiFree`: UniffiCallbackInterfaceFree? = null,
+        `uniffiClone`: UniffiCallbackInterfaceClone? = null,
+        `log`: UniffiCallbackInterfaceNativeLoggerMethod0? = null,
+    ): UniffiVTableCallbackInterfaceNativeLogger(`uniffiFree`,`uniffiClone`,`log`,), Structure.ByValue
+
+   internal fun uniffiSetValue(other: UniffiVTableCallbackInterfaceNativeLogger) {
+        `uniffiFree` = other.`uniffiFree`
+        `uniffiClone` = other.`uniffiClone`
+        `log` = other.`log`
     }
 
 }
@@ -763,6 +785,10 @@ internal object IntegrityCheckingUniffiLib {
 
     internal fun ensureInitialized() = Unit
     external fun uniffi_stentor_ffi_checksum_func_native_delete_store(
+    ): Int
+    external fun uniffi_stentor_ffi_checksum_func_native_set_logger(
+    ): Int
+    external fun uniffi_stentor_ffi_checksum_func_native_resolve_push(
     ): Int
     external fun uniffi_stentor_ffi_checksum_method_nativeclient_call(
     ): Int
@@ -846,13 +872,33 @@ internal object IntegrityCheckingUniffiLib {
     ): Int
     external fun uniffi_stentor_ffi_checksum_method_nativeclient_unreact(
     ): Int
+    external fun uniffi_stentor_ffi_checksum_method_nativeclient_pause(
+    ): Int
+    external fun uniffi_stentor_ffi_checksum_method_nativeclient_resume(
+    ): Int
+    external fun uniffi_stentor_ffi_checksum_method_nativeclient_profiles(
+    ): Int
     external fun uniffi_stentor_ffi_checksum_method_nativeclient_register_push(
     ): Int
     external fun uniffi_stentor_ffi_checksum_method_nativeclient_set_presence(
     ): Int
     external fun uniffi_stentor_ffi_checksum_method_nativeclient_unregister_push(
     ): Int
+    external fun uniffi_stentor_ffi_checksum_method_nativeclient_update_profile(
+    ): Int
     external fun uniffi_stentor_ffi_checksum_method_nativeclient_watch_presence(
+    ): Int
+    external fun uniffi_stentor_ffi_checksum_method_nativeclient_resolve_push(
+    ): Int
+    external fun uniffi_stentor_ffi_checksum_method_nativeclient_enqueue_change(
+    ): Int
+    external fun uniffi_stentor_ffi_checksum_method_nativeclient_enqueue_with_files(
+    ): Int
+    external fun uniffi_stentor_ffi_checksum_method_nativeclient_pending_changes(
+    ): Int
+    external fun uniffi_stentor_ffi_checksum_method_nativeclient_search(
+    ): Int
+    external fun uniffi_stentor_ffi_checksum_method_nativeclient_search_users(
     ): Int
     external fun uniffi_stentor_ffi_checksum_method_nativeclient_applaud(
     ): Int
@@ -865,6 +911,8 @@ internal object IntegrityCheckingUniffiLib {
     external fun uniffi_stentor_ffi_checksum_method_nativetokenreply_succeed(
     ): Int
     external fun uniffi_stentor_ffi_checksum_method_nativetokensource_request(
+    ): Int
+    external fun uniffi_stentor_ffi_checksum_method_nativelogger_log(
     ): Int
     external fun uniffi_stentor_ffi_checksum_method_nativestream_cancel(
     ): Int
@@ -897,6 +945,7 @@ internal object UniffiLib {
     init {
         Native.register(UniffiLib::class.java, findLibraryName(componentName = "stentor_ffi"))
         uniffiEnsureInitialized()
+        uniffiCallbackInterfaceNativeLogger.register(this)
         uniffiCallbackInterfaceNativeTokenSource.register(this)
         
     }
@@ -906,7 +955,7 @@ internal object UniffiLib {
     ): Long
     external fun uniffi_stentor_ffi_fn_free_nativeclient(`handle`: Long,uniffi_out_err: Pointer, 
     ): Unit
-    external fun uniffi_stentor_ffi_fn_constructor_nativeclient_start(`options`: RustBuffer.ByValue,`roots`: RustBuffer.ByValue,`tokens`: Long,
+    external fun uniffi_stentor_ffi_fn_constructor_nativeclient_start(`options`: RustBuffer.ByValue,`roots`: RustBuffer.ByValue,`tokens`: Long,`mode`: RustBuffer.ByValue,
     ): Long
     external fun uniffi_stentor_ffi_fn_method_nativeclient_call(`ptr`: Long,`method`: RustBuffer.ByValue,`json`: RustBuffer.ByValue,
     ): Long
@@ -990,19 +1039,39 @@ internal object UniffiLib {
     ): Unit
     external fun uniffi_stentor_ffi_fn_method_nativeclient_unreact(`ptr`: Long,`conversation`: RustBuffer.ByValue,`seq`: Long,`reaction`: RustBuffer.ByValue,
     ): Long
+    external fun uniffi_stentor_ffi_fn_method_nativeclient_pause(`ptr`: Long,
+    ): Long
+    external fun uniffi_stentor_ffi_fn_method_nativeclient_resume(`ptr`: Long,
+    ): Long
+    external fun uniffi_stentor_ffi_fn_method_nativeclient_profiles(`ptr`: Long,`users`: RustBuffer.ByValue,
+    ): Long
     external fun uniffi_stentor_ffi_fn_method_nativeclient_register_push(`ptr`: Long,`provider`: RustBuffer.ByValue,`token`: RustBuffer.ByValue,`voipToken`: RustBuffer.ByValue,`timeZone`: RustBuffer.ByValue,`language`: RustBuffer.ByValue,`credentials`: RustBuffer.ByValue,`dataOnly`: Byte,
     ): Long
     external fun uniffi_stentor_ffi_fn_method_nativeclient_set_presence(`ptr`: Long,`state`: RustBuffer.ByValue,`text`: RustBuffer.ByValue,
     ): Long
     external fun uniffi_stentor_ffi_fn_method_nativeclient_unregister_push(`ptr`: Long,
     ): Long
+    external fun uniffi_stentor_ffi_fn_method_nativeclient_update_profile(`ptr`: Long,`name`: RustBuffer.ByValue,`picture`: RustBuffer.ByValue,`fields`: RustBuffer.ByValue,
+    ): Long
     external fun uniffi_stentor_ffi_fn_method_nativeclient_watch_presence(`ptr`: Long,`conversations`: RustBuffer.ByValue,`users`: RustBuffer.ByValue,
+    ): Long
+    external fun uniffi_stentor_ffi_fn_method_nativeclient_resolve_push(`ptr`: Long,`payload`: RustBuffer.ByValue,
+    ): Long
+    external fun uniffi_stentor_ffi_fn_method_nativeclient_enqueue_change(`ptr`: Long,`conversation`: RustBuffer.ByValue,`seq`: Long,`change`: RustBuffer.ByValue,
+    ): Long
+    external fun uniffi_stentor_ffi_fn_method_nativeclient_enqueue_with_files(`ptr`: Long,`conversation`: RustBuffer.ByValue,`message`: RustBuffer.ByValue,`files`: RustBuffer.ByValue,
+    ): Long
+    external fun uniffi_stentor_ffi_fn_method_nativeclient_pending_changes(`ptr`: Long,
+    ): Long
+    external fun uniffi_stentor_ffi_fn_method_nativeclient_search(`ptr`: Long,`query`: RustBuffer.ByValue,`conversation`: RustBuffer.ByValue,`after`: RustBuffer.ByValue,
+    ): Long
+    external fun uniffi_stentor_ffi_fn_method_nativeclient_search_users(`ptr`: Long,`query`: RustBuffer.ByValue,`after`: RustBuffer.ByValue,
     ): Long
     external fun uniffi_stentor_ffi_fn_method_nativeclient_applaud(`ptr`: Long,`conversation`: RustBuffer.ByValue,`reaction`: Int,
     ): Long
     external fun uniffi_stentor_ffi_fn_method_nativeclient_live_room(`ptr`: Long,`conversation`: RustBuffer.ByValue,
     ): Long
-    external fun uniffi_stentor_ffi_fn_method_nativeclient_timeline(`ptr`: Long,`conversation`: RustBuffer.ByValue,`thread`: RustBuffer.ByValue,uniffi_out_err: Pointer, 
+    external fun uniffi_stentor_ffi_fn_method_nativeclient_timeline(`ptr`: Long,`conversation`: RustBuffer.ByValue,`thread`: RustBuffer.ByValue,`withoutThreadReplies`: Byte,uniffi_out_err: Pointer, 
     ): Long
     external fun uniffi_stentor_ffi_fn_clone_nativetokenreply(`handle`: Long,uniffi_out_err: Pointer, 
     ): Long
@@ -1019,6 +1088,14 @@ internal object UniffiLib {
     external fun uniffi_stentor_ffi_fn_init_callback_vtable_nativetokensource(`vtable`: UniffiVTableCallbackInterfaceNativeTokenSource,
     ): Unit
     external fun uniffi_stentor_ffi_fn_method_nativetokensource_request(`ptr`: Long,`reply`: Long,uniffi_out_err: Pointer, 
+    ): Unit
+    external fun uniffi_stentor_ffi_fn_clone_nativelogger(`handle`: Long,uniffi_out_err: Pointer, 
+    ): Long
+    external fun uniffi_stentor_ffi_fn_free_nativelogger(`handle`: Long,uniffi_out_err: Pointer, 
+    ): Unit
+    external fun uniffi_stentor_ffi_fn_init_callback_vtable_nativelogger(`vtable`: UniffiVTableCallbackInterfaceNativeLogger,
+    ): Unit
+    external fun uniffi_stentor_ffi_fn_method_nativelogger_log(`ptr`: Long,`level`: RustBuffer.ByValue,`line`: RustBuffer.ByValue,uniffi_out_err: Pointer, 
     ): Unit
     external fun uniffi_stentor_ffi_fn_clone_nativestream(`handle`: Long,uniffi_out_err: Pointer, 
     ): Long
@@ -1041,6 +1118,10 @@ internal object UniffiLib {
     external fun uniffi_stentor_ffi_fn_method_nativetimeline_stop(`ptr`: Long,uniffi_out_err: Pointer, 
     ): Unit
     external fun uniffi_stentor_ffi_fn_func_native_delete_store(`path`: RustBuffer.ByValue,
+    ): Long
+    external fun uniffi_stentor_ffi_fn_func_native_set_logger(`level`: RustBuffer.ByValue,`logger`: RustBuffer.ByValue,uniffi_out_err: Pointer, 
+    ): Unit
+    external fun uniffi_stentor_ffi_fn_func_native_resolve_push(`options`: RustBuffer.ByValue,`roots`: RustBuffer.ByValue,`tokens`: Long,`payload`: RustBuffer.ByValue,
     ): Long
     external fun ffi_stentor_ffi_rustbuffer_alloc(`size`: Long,uniffi_out_err: Pointer, 
     ): RustBuffer.ByValue
@@ -1162,6 +1243,12 @@ private fun uniffiCheckContractApiVersion(lib: IntegrityCheckingUniffiLib) {
 @Suppress("UNUSED_PARAMETER")
 private fun uniffiCheckApiChecksums(lib: IntegrityCheckingUniffiLib) {
     if ((lib.uniffi_stentor_ffi_checksum_func_native_delete_store() and 0xFFFF) != 23240) {
+        throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
+    }
+    if ((lib.uniffi_stentor_ffi_checksum_func_native_set_logger() and 0xFFFF) != 51431) {
+        throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
+    }
+    if ((lib.uniffi_stentor_ffi_checksum_func_native_resolve_push() and 0xFFFF) != 54530) {
         throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
     }
     if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_call() and 0xFFFF) != 18265) {
@@ -1287,6 +1374,15 @@ private fun uniffiCheckApiChecksums(lib: IntegrityCheckingUniffiLib) {
     if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_unreact() and 0xFFFF) != 57591) {
         throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
     }
+    if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_pause() and 0xFFFF) != 7532) {
+        throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
+    }
+    if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_resume() and 0xFFFF) != 44454) {
+        throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
+    }
+    if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_profiles() and 0xFFFF) != 41018) {
+        throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
+    }
     if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_register_push() and 0xFFFF) != 35565) {
         throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
     }
@@ -1296,7 +1392,28 @@ private fun uniffiCheckApiChecksums(lib: IntegrityCheckingUniffiLib) {
     if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_unregister_push() and 0xFFFF) != 12504) {
         throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
     }
+    if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_update_profile() and 0xFFFF) != 60679) {
+        throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
+    }
     if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_watch_presence() and 0xFFFF) != 16724) {
+        throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
+    }
+    if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_resolve_push() and 0xFFFF) != 55459) {
+        throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
+    }
+    if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_enqueue_change() and 0xFFFF) != 47328) {
+        throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
+    }
+    if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_enqueue_with_files() and 0xFFFF) != 61588) {
+        throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
+    }
+    if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_pending_changes() and 0xFFFF) != 13343) {
+        throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
+    }
+    if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_search() and 0xFFFF) != 6438) {
+        throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
+    }
+    if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_search_users() and 0xFFFF) != 50755) {
         throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
     }
     if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_applaud() and 0xFFFF) != 11718) {
@@ -1305,7 +1422,7 @@ private fun uniffiCheckApiChecksums(lib: IntegrityCheckingUniffiLib) {
     if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_live_room() and 0xFFFF) != 837) {
         throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
     }
-    if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_timeline() and 0xFFFF) != 6160) {
+    if ((lib.uniffi_stentor_ffi_checksum_method_nativeclient_timeline() and 0xFFFF) != 43120) {
         throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
     }
     if ((lib.uniffi_stentor_ffi_checksum_method_nativetokenreply_fail() and 0xFFFF) != 44077) {
@@ -1315,6 +1432,9 @@ private fun uniffiCheckApiChecksums(lib: IntegrityCheckingUniffiLib) {
         throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
     }
     if ((lib.uniffi_stentor_ffi_checksum_method_nativetokensource_request() and 0xFFFF) != 60553) {
+        throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
+    }
+    if ((lib.uniffi_stentor_ffi_checksum_method_nativelogger_log() and 0xFFFF) != 13268) {
         throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
     }
     if ((lib.uniffi_stentor_ffi_checksum_method_nativestream_cancel() and 0xFFFF) != 50974) {
@@ -1335,7 +1455,7 @@ private fun uniffiCheckApiChecksums(lib: IntegrityCheckingUniffiLib) {
     if ((lib.uniffi_stentor_ffi_checksum_method_nativetimeline_stop() and 0xFFFF) != 42096) {
         throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
     }
-    if ((lib.uniffi_stentor_ffi_checksum_constructor_nativeclient_start() and 0xFFFF) != 23470) {
+    if ((lib.uniffi_stentor_ffi_checksum_constructor_nativeclient_start() and 0xFFFF) != 12564) {
         throw RuntimeException("UniFFI API checksum mismatch: try cleaning and rebuilding your project")
     }
 }
@@ -1875,6 +1995,15 @@ public interface NativeClientInterface {
     suspend fun `unreact`(`conversation`: kotlin.String, `seq`: kotlin.Long, `reaction`: kotlin.String)
     
     /**
+     * Returns when the store is released.
+     */
+    suspend fun `pause`()
+    
+    suspend fun `resume`()
+    
+    suspend fun `profiles`(`users`: List<kotlin.String>): List<Profile>
+    
+    /**
      * `credentials` is the project of an FCM token, or the bundle id of an APNs token.
      */
     suspend fun `registerPush`(`provider`: PushProvider, `token`: kotlin.String, `voipToken`: kotlin.String, `timeZone`: kotlin.String, `language`: kotlin.String, `credentials`: kotlin.String, `dataOnly`: kotlin.Boolean)
@@ -1883,13 +2012,27 @@ public interface NativeClientInterface {
     
     suspend fun `unregisterPush`()
     
+    suspend fun `updateProfile`(`name`: kotlin.String?, `picture`: kotlin.String?, `fields`: Map<kotlin.String, kotlin.String>)
+    
     suspend fun `watchPresence`(`conversations`: List<kotlin.String>, `users`: List<kotlin.String>)
+    
+    suspend fun `resolvePush`(`payload`: kotlin.String): PushMessage?
+    
+    suspend fun `enqueueChange`(`conversation`: kotlin.String, `seq`: kotlin.Long, `change`: MessageChange): kotlin.String
+    
+    suspend fun `enqueueWithFiles`(`conversation`: kotlin.String, `message`: Message, `files`: List<LocalFile>): kotlin.String
+    
+    suspend fun `pendingChanges`(): List<PendingChange>
+    
+    suspend fun `search`(`query`: kotlin.String, `conversation`: kotlin.String?, `after`: kotlin.String?): FoundMessages
+    
+    suspend fun `searchUsers`(`query`: kotlin.String, `after`: kotlin.String?): FoundUsers
     
     suspend fun `applaud`(`conversation`: kotlin.String, `reaction`: kotlin.Int)
     
     suspend fun `liveRoom`(`conversation`: kotlin.String): NativeTimeline
     
-    fun `timeline`(`conversation`: kotlin.String, `thread`: kotlin.Long?): NativeTimeline
+    fun `timeline`(`conversation`: kotlin.String, `thread`: kotlin.Long?, `withoutThreadReplies`: kotlin.Boolean): NativeTimeline
     
     companion object
 }
@@ -2861,6 +3004,75 @@ open class NativeClient: Disposable, AutoCloseable, NativeClientInterface
 
     
     /**
+     * Returns when the store is released.
+     */
+    @Throws(NativeException::class)
+    @Suppress("ASSIGNED_BUT_NEVER_ACCESSED_VARIABLE")
+    override suspend fun `pause`() {
+        return uniffiRustCallAsync(
+        callWithHandle { uniffiHandle ->
+            UniffiLib.uniffi_stentor_ffi_fn_method_nativeclient_pause(
+                uniffiHandle,
+                
+            )
+        },
+        { future, callback, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_poll_void(future, callback, continuation) },
+        { future, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_complete_void(future, continuation) },
+        { future -> UniffiLib.ffi_stentor_ffi_rust_future_free_void(future) },
+        // lift function
+        { },
+        
+        // Error FFI converter
+        NativeException.ErrorHandler,
+    )
+    }
+
+    
+    @Throws(NativeException::class)
+    @Suppress("ASSIGNED_BUT_NEVER_ACCESSED_VARIABLE")
+    override suspend fun `resume`() {
+        return uniffiRustCallAsync(
+        callWithHandle { uniffiHandle ->
+            UniffiLib.uniffi_stentor_ffi_fn_method_nativeclient_resume(
+                uniffiHandle,
+                
+            )
+        },
+        { future, callback, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_poll_void(future, callback, continuation) },
+        { future, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_complete_void(future, continuation) },
+        { future -> UniffiLib.ffi_stentor_ffi_rust_future_free_void(future) },
+        // lift function
+        { },
+        
+        // Error FFI converter
+        NativeException.ErrorHandler,
+    )
+    }
+
+    
+    @Throws(NativeException::class)
+    @Suppress("ASSIGNED_BUT_NEVER_ACCESSED_VARIABLE")
+    override suspend fun `profiles`(`users`: List<kotlin.String>) : List<Profile> {
+        return uniffiRustCallAsync(
+        callWithHandle { uniffiHandle ->
+            UniffiLib.uniffi_stentor_ffi_fn_method_nativeclient_profiles(
+                uniffiHandle,
+                
+        FfiConverterSequenceString.lower(`users`),
+            )
+        },
+        { future, callback, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_poll_rust_buffer(future, callback, continuation) },
+        { future, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_complete_rust_buffer(future, continuation) },
+        { future -> UniffiLib.ffi_stentor_ffi_rust_future_free_rust_buffer(future) },
+        // lift function
+        { FfiConverterSequenceTypeProfile.lift(it) },
+        // Error FFI converter
+        NativeException.ErrorHandler,
+    )
+    }
+
+    
+    /**
      * `credentials` is the project of an FCM token, or the bundle id of an APNs token.
      */
     @Throws(NativeException::class)
@@ -2940,6 +3152,31 @@ open class NativeClient: Disposable, AutoCloseable, NativeClientInterface
     
     @Throws(NativeException::class)
     @Suppress("ASSIGNED_BUT_NEVER_ACCESSED_VARIABLE")
+    override suspend fun `updateProfile`(`name`: kotlin.String?, `picture`: kotlin.String?, `fields`: Map<kotlin.String, kotlin.String>) {
+        return uniffiRustCallAsync(
+        callWithHandle { uniffiHandle ->
+            UniffiLib.uniffi_stentor_ffi_fn_method_nativeclient_update_profile(
+                uniffiHandle,
+                
+        FfiConverterOptionalString.lower(`name`),
+        FfiConverterOptionalString.lower(`picture`),
+        FfiConverterMapStringString.lower(`fields`),
+            )
+        },
+        { future, callback, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_poll_void(future, callback, continuation) },
+        { future, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_complete_void(future, continuation) },
+        { future -> UniffiLib.ffi_stentor_ffi_rust_future_free_void(future) },
+        // lift function
+        { },
+        
+        // Error FFI converter
+        NativeException.ErrorHandler,
+    )
+    }
+
+    
+    @Throws(NativeException::class)
+    @Suppress("ASSIGNED_BUT_NEVER_ACCESSED_VARIABLE")
     override suspend fun `watchPresence`(`conversations`: List<kotlin.String>, `users`: List<kotlin.String>) {
         return uniffiRustCallAsync(
         callWithHandle { uniffiHandle ->
@@ -2956,6 +3193,144 @@ open class NativeClient: Disposable, AutoCloseable, NativeClientInterface
         // lift function
         { },
         
+        // Error FFI converter
+        NativeException.ErrorHandler,
+    )
+    }
+
+    
+    @Throws(NativeException::class)
+    @Suppress("ASSIGNED_BUT_NEVER_ACCESSED_VARIABLE")
+    override suspend fun `resolvePush`(`payload`: kotlin.String) : PushMessage? {
+        return uniffiRustCallAsync(
+        callWithHandle { uniffiHandle ->
+            UniffiLib.uniffi_stentor_ffi_fn_method_nativeclient_resolve_push(
+                uniffiHandle,
+                
+        FfiConverterString.lower(`payload`),
+            )
+        },
+        { future, callback, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_poll_rust_buffer(future, callback, continuation) },
+        { future, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_complete_rust_buffer(future, continuation) },
+        { future -> UniffiLib.ffi_stentor_ffi_rust_future_free_rust_buffer(future) },
+        // lift function
+        { FfiConverterOptionalTypePushMessage.lift(it) },
+        // Error FFI converter
+        NativeException.ErrorHandler,
+    )
+    }
+
+    
+    @Throws(NativeException::class)
+    @Suppress("ASSIGNED_BUT_NEVER_ACCESSED_VARIABLE")
+    override suspend fun `enqueueChange`(`conversation`: kotlin.String, `seq`: kotlin.Long, `change`: MessageChange) : kotlin.String {
+        return uniffiRustCallAsync(
+        callWithHandle { uniffiHandle ->
+            UniffiLib.uniffi_stentor_ffi_fn_method_nativeclient_enqueue_change(
+                uniffiHandle,
+                
+        FfiConverterString.lower(`conversation`),
+        FfiConverterLong.lower(`seq`),
+        FfiConverterTypeMessageChange.lower(`change`),
+            )
+        },
+        { future, callback, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_poll_rust_buffer(future, callback, continuation) },
+        { future, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_complete_rust_buffer(future, continuation) },
+        { future -> UniffiLib.ffi_stentor_ffi_rust_future_free_rust_buffer(future) },
+        // lift function
+        { FfiConverterString.lift(it) },
+        // Error FFI converter
+        NativeException.ErrorHandler,
+    )
+    }
+
+    
+    @Throws(NativeException::class)
+    @Suppress("ASSIGNED_BUT_NEVER_ACCESSED_VARIABLE")
+    override suspend fun `enqueueWithFiles`(`conversation`: kotlin.String, `message`: Message, `files`: List<LocalFile>) : kotlin.String {
+        return uniffiRustCallAsync(
+        callWithHandle { uniffiHandle ->
+            UniffiLib.uniffi_stentor_ffi_fn_method_nativeclient_enqueue_with_files(
+                uniffiHandle,
+                
+        FfiConverterString.lower(`conversation`),
+        FfiConverterTypeMessage.lower(`message`),
+        FfiConverterSequenceTypeLocalFile.lower(`files`),
+            )
+        },
+        { future, callback, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_poll_rust_buffer(future, callback, continuation) },
+        { future, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_complete_rust_buffer(future, continuation) },
+        { future -> UniffiLib.ffi_stentor_ffi_rust_future_free_rust_buffer(future) },
+        // lift function
+        { FfiConverterString.lift(it) },
+        // Error FFI converter
+        NativeException.ErrorHandler,
+    )
+    }
+
+    
+    @Throws(NativeException::class)
+    @Suppress("ASSIGNED_BUT_NEVER_ACCESSED_VARIABLE")
+    override suspend fun `pendingChanges`() : List<PendingChange> {
+        return uniffiRustCallAsync(
+        callWithHandle { uniffiHandle ->
+            UniffiLib.uniffi_stentor_ffi_fn_method_nativeclient_pending_changes(
+                uniffiHandle,
+                
+            )
+        },
+        { future, callback, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_poll_rust_buffer(future, callback, continuation) },
+        { future, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_complete_rust_buffer(future, continuation) },
+        { future -> UniffiLib.ffi_stentor_ffi_rust_future_free_rust_buffer(future) },
+        // lift function
+        { FfiConverterSequenceTypePendingChange.lift(it) },
+        // Error FFI converter
+        NativeException.ErrorHandler,
+    )
+    }
+
+    
+    @Throws(NativeException::class)
+    @Suppress("ASSIGNED_BUT_NEVER_ACCESSED_VARIABLE")
+    override suspend fun `search`(`query`: kotlin.String, `conversation`: kotlin.String?, `after`: kotlin.String?) : FoundMessages {
+        return uniffiRustCallAsync(
+        callWithHandle { uniffiHandle ->
+            UniffiLib.uniffi_stentor_ffi_fn_method_nativeclient_search(
+                uniffiHandle,
+                
+        FfiConverterString.lower(`query`),
+        FfiConverterOptionalString.lower(`conversation`),
+        FfiConverterOptionalString.lower(`after`),
+            )
+        },
+        { future, callback, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_poll_rust_buffer(future, callback, continuation) },
+        { future, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_complete_rust_buffer(future, continuation) },
+        { future -> UniffiLib.ffi_stentor_ffi_rust_future_free_rust_buffer(future) },
+        // lift function
+        { FfiConverterTypeFoundMessages.lift(it) },
+        // Error FFI converter
+        NativeException.ErrorHandler,
+    )
+    }
+
+    
+    @Throws(NativeException::class)
+    @Suppress("ASSIGNED_BUT_NEVER_ACCESSED_VARIABLE")
+    override suspend fun `searchUsers`(`query`: kotlin.String, `after`: kotlin.String?) : FoundUsers {
+        return uniffiRustCallAsync(
+        callWithHandle { uniffiHandle ->
+            UniffiLib.uniffi_stentor_ffi_fn_method_nativeclient_search_users(
+                uniffiHandle,
+                
+        FfiConverterString.lower(`query`),
+        FfiConverterOptionalString.lower(`after`),
+            )
+        },
+        { future, callback, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_poll_rust_buffer(future, callback, continuation) },
+        { future, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_complete_rust_buffer(future, continuation) },
+        { future -> UniffiLib.ffi_stentor_ffi_rust_future_free_rust_buffer(future) },
+        // lift function
+        { FfiConverterTypeFoundUsers.lift(it) },
         // Error FFI converter
         NativeException.ErrorHandler,
     )
@@ -3008,7 +3383,7 @@ open class NativeClient: Disposable, AutoCloseable, NativeClientInterface
     }
 
     
-    @Throws(NativeException::class)override fun `timeline`(`conversation`: kotlin.String, `thread`: kotlin.Long?): NativeTimeline {
+    @Throws(NativeException::class)override fun `timeline`(`conversation`: kotlin.String, `thread`: kotlin.Long?, `withoutThreadReplies`: kotlin.Boolean): NativeTimeline {
             return FfiConverterTypeNativeTimeline.lift(
     callWithHandle {
     uniffiRustCallWithError(NativeException) { _status ->
@@ -3016,7 +3391,8 @@ open class NativeClient: Disposable, AutoCloseable, NativeClientInterface
         it,
         
         FfiConverterString.lower(`conversation`),
-        FfiConverterOptionalLong.lower(`thread`),_status)
+        FfiConverterOptionalLong.lower(`thread`),
+        FfiConverterBoolean.lower(`withoutThreadReplies`),_status)
 }
     }
     )
@@ -3036,12 +3412,13 @@ open class NativeClient: Disposable, AutoCloseable, NativeClientInterface
      */
     @Throws(NativeException::class)
     @Suppress("ASSIGNED_BUT_NEVER_ACCESSED_VARIABLE")
-     suspend fun `start`(`options`: Options, `roots`: List<kotlin.ByteArray>?, `tokens`: NativeTokenSource) : NativeClient {
+     suspend fun `start`(`options`: Options, `roots`: List<kotlin.ByteArray>?, `tokens`: NativeTokenSource, `mode`: SyncMode) : NativeClient {
         return uniffiRustCallAsync(
         UniffiLib.uniffi_stentor_ffi_fn_constructor_nativeclient_start(
         FfiConverterTypeOptions.lower(`options`),
         FfiConverterOptionalSequenceByteArray.lower(`roots`),
-        FfiConverterTypeNativeTokenSource.lower(`tokens`),),
+        FfiConverterTypeNativeTokenSource.lower(`tokens`),
+        FfiConverterTypeSyncMode.lower(`mode`),),
         { future, callback, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_poll_u64(future, callback, continuation) },
         { future, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_complete_u64(future, continuation) },
         { future -> UniffiLib.ffi_stentor_ffi_rust_future_free_u64(future) },
@@ -3077,6 +3454,335 @@ public object FfiConverterTypeNativeClient: FfiConverter<NativeClient, Long> {
     override fun allocationSize(value: NativeClient) = 8UL
 
     override fun write(value: NativeClient, buf: ByteBuffer) {
+        buf.putLong(lower(value))
+    }
+}
+
+
+// This template implements a class for working with a Rust struct via a handle
+// to the live Rust struct on the other side of the FFI.
+//
+// There's some subtlety here, because we have to be careful not to operate on a Rust
+// struct after it has been dropped, and because we must expose a public API for freeing
+// theq Kotlin wrapper object in lieu of reliable finalizers. The core requirements are:
+//
+//   * Each instance holds an opaque handle to the underlying Rust struct.
+//     Method calls need to read this handle from the object's state and pass it in to
+//     the Rust FFI.
+//
+//   * When an instance is no longer needed, its handle should be passed to a
+//     special destructor function provided by the Rust FFI, which will drop the
+//     underlying Rust struct.
+//
+//   * Given an instance, calling code is expected to call the special
+//     `destroy` method in order to free it after use, either by calling it explicitly
+//     or by using a higher-level helper like the `use` method. Failing to do so risks
+//     leaking the underlying Rust struct.
+//
+//   * We can't assume that calling code will do the right thing, and must be prepared
+//     to handle Kotlin method calls executing concurrently with or even after a call to
+//     `destroy`, and to handle multiple (possibly concurrent!) calls to `destroy`.
+//
+//   * We must never allow Rust code to operate on the underlying Rust struct after
+//     the destructor has been called, and must never call the destructor more than once.
+//     Doing so may trigger memory unsafety.
+//
+//   * To mitigate many of the risks of leaking memory and use-after-free unsafety, a `Cleaner`
+//     is implemented to call the destructor when the Kotlin object becomes unreachable.
+//     This is done in a background thread. This is not a panacea, and client code should be aware that
+//      1. the thread may starve if some there are objects that have poorly performing
+//     `drop` methods or do significant work in their `drop` methods.
+//      2. the thread is shared across the whole library. This can be tuned by using `android_cleaner = true`,
+//         or `android = true` in the [`kotlin` section of the `uniffi.toml` file](https://mozilla.github.io/uniffi-rs/kotlin/configuration.html).
+//
+// If we try to implement this with mutual exclusion on access to the handle, there is the
+// possibility of a race between a method call and a concurrent call to `destroy`:
+//
+//    * Thread A starts a method call, reads the value of the handle, but is interrupted
+//      before it can pass the handle over the FFI to Rust.
+//    * Thread B calls `destroy` and frees the underlying Rust struct.
+//    * Thread A resumes, passing the already-read handle value to Rust and triggering
+//      a use-after-free.
+//
+// One possible solution would be to use a `ReadWriteLock`, with each method call taking
+// a read lock (and thus allowed to run concurrently) and the special `destroy` method
+// taking a write lock (and thus blocking on live method calls). However, we aim not to
+// generate methods with any hidden blocking semantics, and a `destroy` method that might
+// block if called incorrectly seems to meet that bar.
+//
+// So, we achieve our goals by giving each instance an associated `AtomicLong` counter to track
+// the number of in-flight method calls, and an `AtomicBoolean` flag to indicate whether `destroy`
+// has been called. These are updated according to the following rules:
+//
+//    * The initial value of the counter is 1, indicating a live object with no in-flight calls.
+//      The initial value for the flag is false.
+//
+//    * At the start of each method call, we atomically check the counter.
+//      If it is 0 then the underlying Rust struct has already been destroyed and the call is aborted.
+//      If it is nonzero them we atomically increment it by 1 and proceed with the method call.
+//
+//    * At the end of each method call, we atomically decrement and check the counter.
+//      If it has reached zero then we destroy the underlying Rust struct.
+//
+//    * When `destroy` is called, we atomically flip the flag from false to true.
+//      If the flag was already true we silently fail.
+//      Otherwise we atomically decrement and check the counter.
+//      If it has reached zero then we destroy the underlying Rust struct.
+//
+// Astute readers may observe that this all sounds very similar to the way that Rust's `Arc<T>` works,
+// and indeed it is, with the addition of a flag to guard against multiple calls to `destroy`.
+//
+// The overall effect is that the underlying Rust struct is destroyed only when `destroy` has been
+// called *and* all in-flight method calls have completed, avoiding violating any of the expectations
+// of the underlying Rust code.
+//
+// This makes a cleaner a better alternative to _not_ calling `destroy()` as
+// and when the object is finished with, but the abstraction is not perfect: if the Rust object's `drop`
+// method is slow, and/or there are many objects to cleanup, and it's on a low end Android device, then the cleaner
+// thread may be starved, and the app will leak memory.
+//
+// In this case, `destroy`ing manually may be a better solution.
+//
+// The cleaner can live side by side with the manual calling of `destroy`. In the order of responsiveness, uniffi objects
+// with Rust peers are reclaimed:
+//
+// 1. By calling the `destroy` method of the object, which calls `rustObject.free()`. If that doesn't happen:
+// 2. When the object becomes unreachable, AND the Cleaner thread gets to call `rustObject.free()`. If the thread is starved then:
+// 3. The memory is reclaimed when the process terminates.
+//
+// [1] https://stackoverflow.com/questions/24376768/can-java-finalize-an-object-when-it-is-still-in-scope/24380219
+//
+
+
+public interface NativeLogger {
+    
+    fun `log`(`level`: LogLevel, `line`: kotlin.String)
+    
+    companion object
+}
+
+open class NativeLoggerImpl: Disposable, AutoCloseable, NativeLogger
+{
+
+    @Suppress("UNUSED_PARAMETER")
+    /**
+     * @suppress
+     */
+    constructor(withHandle: UniffiWithHandle, handle: Long) {
+        this.handle = handle
+        this.cleanable = UniffiLib.CLEANER.register(this, UniffiCleanAction(handle))
+    }
+
+    /**
+     * @suppress
+     *
+     * This constructor can be used to instantiate a fake object. Only used for tests. Any
+     * attempt to actually use an object constructed this way will fail as there is no
+     * connected Rust object.
+     */
+    @Suppress("UNUSED_PARAMETER")
+    constructor(noHandle: NoHandle) {
+        this.handle = 0
+        this.cleanable = null
+    }
+
+    protected val handle: Long
+    protected val cleanable: UniffiCleaner.Cleanable?
+
+    private val wasDestroyed = AtomicBoolean(false)
+    private val callCounter = AtomicLong(1)
+    /**
+     * @suppress
+     */
+    @Volatile
+    public var reachabilityFenceWorkaround: Boolean = false
+
+    /**
+     * Whether the current object has been destroyed and its reference is gone in the Rust side.
+     */
+    val uniffiIsDestroyed: Boolean get() = wasDestroyed.get()
+
+    override fun destroy() {
+        // Only allow a single call to this method.
+        // TODO: maybe we should log a warning if called more than once?
+        if (this.wasDestroyed.compareAndSet(false, true)) {
+            // This decrement always matches the initial count of 1 given at creation time.
+            if (this.callCounter.decrementAndGet() == 0L) {
+                cleanable?.clean()
+            }
+        }
+    }
+
+    @Synchronized
+    override fun close() {
+        this.destroy()
+    }
+
+    internal inline fun <R> callWithHandle(block: (handle: Long) -> R): R {
+        // Check and increment the call counter, to keep the object alive.
+        // This needs a compare-and-set retry loop in case of concurrent updates.
+        do {
+            val c = this.callCounter.get()
+            if (c == 0L) {
+                throw IllegalStateException("${this.javaClass.simpleName} object has already been destroyed")
+            }
+            if (c == Long.MAX_VALUE) {
+                throw IllegalStateException("${this.javaClass.simpleName} call counter would overflow")
+            }
+        } while (! this.callCounter.compareAndSet(c, c + 1L))
+        // Now we can safely do the method call without the handle being freed concurrently.
+        try {
+            return block(this.uniffiCloneHandle())
+        } finally {
+            // This decrement always matches the increment we performed above.
+            if (this.callCounter.decrementAndGet() == 0L) {
+                cleanable?.clean()
+            }
+        }
+    }
+
+    // Use a static inner class instead of a closure so as not to accidentally
+    // capture `this` as part of the cleanable's action.
+    private class UniffiCleanAction(private val handle: Long) : Runnable {
+        override fun run() {
+            if (handle == 0.toLong()) {
+                // Fake object created with `NoHandle`, don't try to free.
+                return;
+            }
+            uniffiRustCall { status ->
+                UniffiLib.uniffi_stentor_ffi_fn_free_nativelogger(handle, status)
+            }
+        }
+    }
+
+    /**
+     * @suppress
+     */
+    fun uniffiCloneHandle(): Long {
+        if (handle == 0.toLong()) {
+            throw InternalException("uniffiCloneHandle() called on NoHandle object");
+        }
+        return uniffiRustCall() { status ->
+            UniffiLib.uniffi_stentor_ffi_fn_clone_nativelogger(handle, status).also {
+                // We want to ensure this object isn't finalized while `handle` is "in-flight" to the Rust side of things. 
+                // However, the `java_8_compatible` flag is set, so we can't use `reachabilityFence`.
+                // Mutate a volatile variable instead, which achieves the same thing at the cost of some performance
+                reachabilityFenceWorkaround = !reachabilityFenceWorkaround
+            }
+        }
+    }
+
+    
+    @Throws(NativeException::class)override fun `log`(`level`: LogLevel, `line`: kotlin.String)
+        = 
+    callWithHandle {
+    uniffiRustCallWithError(NativeException) { _status ->
+    UniffiLib.uniffi_stentor_ffi_fn_method_nativelogger_log(
+        it,
+        
+        FfiConverterTypeLogLevel.lower(`level`),
+        FfiConverterString.lower(`line`),_status)
+}
+    }
+    
+    
+
+    
+
+    
+
+
+    
+    
+    /**
+     * @suppress
+     */
+    companion object
+    
+}
+
+
+
+// Put the implementation in an object so we don't pollute the top-level namespace
+internal object uniffiCallbackInterfaceNativeLogger {
+    internal object `log`: UniffiCallbackInterfaceNativeLoggerMethod0 {
+        override fun callback(`uniffiHandle`: Long,`level`: RustBuffer.ByValue,`line`: RustBuffer.ByValue,`uniffiOutReturn`: Pointer,uniffiCallStatus: UniffiRustCallStatus,) {
+            val uniffiObj = FfiConverterTypeNativeLogger.handleMap.get(uniffiHandle)
+            val makeCall = { ->
+                uniffiObj.`log`(
+                    FfiConverterTypeLogLevel.lift(`level`),
+                    FfiConverterString.lift(`line`),
+                )
+            }
+            val writeReturn = { _: Unit -> Unit }
+            uniffiTraitInterfaceCallWithError(
+                uniffiCallStatus,
+                makeCall,
+                writeReturn,
+                { e: NativeException -> FfiConverterTypeNativeError.lower(e) }
+            )
+        }
+    }
+
+    internal object uniffiFree: UniffiCallbackInterfaceFree {
+        override fun callback(handle: Long) {
+            FfiConverterTypeNativeLogger.handleMap.remove(handle)
+        }
+    }
+
+    internal object uniffiClone: UniffiCallbackInterfaceClone {
+        override fun callback(handle: Long): Long {
+            return FfiConverterTypeNativeLogger.handleMap.clone(handle)
+        }
+    }
+
+    internal var vtable = UniffiVTableCallbackInterfaceNativeLogger.UniffiByValue(
+        uniffiFree,
+        uniffiClone,
+        `log`,
+    )
+
+    // Registers the foreign callback with the Rust side.
+    // This method is generated for each callback interface.
+    internal fun register(lib: UniffiLib) {
+        lib.uniffi_stentor_ffi_fn_init_callback_vtable_nativelogger(vtable)
+    }
+}
+
+/**
+ * @suppress
+ */
+public object FfiConverterTypeNativeLogger: FfiConverter<NativeLogger, Long> {
+    internal val handleMap = UniffiHandleMap<NativeLogger>()
+
+    override fun lower(value: NativeLogger): Long {
+        if (value is NativeLoggerImpl) {
+             // Rust-implemented object.  Clone the handle and return it
+            return value.uniffiCloneHandle()
+         } else {
+            // Kotlin object, generate a new vtable handle and return that.
+            return handleMap.insert(value)
+         }
+    }
+
+    override fun lift(value: Long): NativeLogger {
+        if ((value and 1.toLong()) == 0.toLong()) {
+            // Rust-generated handle, construct a new class that uses the handle to implement the
+            // interface
+            return NativeLoggerImpl(UniffiWithHandle, value)
+        } else {
+            // Kotlin-generated handle, get the object from the handle map
+            return handleMap.remove(value)
+        }
+    }
+
+    override fun read(buf: ByteBuffer): NativeLogger {
+        return lift(buf.getLong())
+    }
+
+    override fun allocationSize(value: NativeLogger) = 8UL
+
+    override fun write(value: NativeLogger, buf: ByteBuffer) {
         buf.putLong(lower(value))
     }
 }
@@ -4692,6 +5398,188 @@ public object FfiConverterTypeFileInfo: FfiConverterRustBuffer<FileInfo> {
 
 
 
+data class FoundMessages (
+    /**
+     * The best match first.
+     */
+    val `hits`: List<SearchHit>
+    , 
+    /**
+     * The `after` of the next page. It is unset on the last one; an earlier page can be empty.
+     */
+    val `next`: kotlin.String?
+    , 
+    /**
+     * Matches can be missing, as while the index is being built.
+     */
+    val `incomplete`: kotlin.Boolean
+    
+){
+    
+
+    
+
+    
+    companion object
+}
+
+/**
+ * @suppress
+ */
+public object FfiConverterTypeFoundMessages: FfiConverterRustBuffer<FoundMessages> {
+    override fun read(buf: ByteBuffer): FoundMessages {
+        return FoundMessages(
+            FfiConverterSequenceTypeSearchHit.read(buf),
+            FfiConverterOptionalString.read(buf),
+            FfiConverterBoolean.read(buf),
+        )
+    }
+
+    override fun allocationSize(value: FoundMessages) = (
+            FfiConverterSequenceTypeSearchHit.allocationSize(value.`hits`) +
+            FfiConverterOptionalString.allocationSize(value.`next`) +
+            FfiConverterBoolean.allocationSize(value.`incomplete`)
+    )
+
+    override fun write(value: FoundMessages, buf: ByteBuffer) {
+            FfiConverterSequenceTypeSearchHit.write(value.`hits`, buf)
+            FfiConverterOptionalString.write(value.`next`, buf)
+            FfiConverterBoolean.write(value.`incomplete`, buf)
+    }
+}
+
+
+
+data class FoundUser (
+    val `user`: kotlin.String
+    , 
+    val `name`: kotlin.String
+    , 
+    val `picture`: kotlin.String
+    , 
+    val `bot`: kotlin.Boolean
+    
+){
+    
+
+    
+
+    
+    companion object
+}
+
+/**
+ * @suppress
+ */
+public object FfiConverterTypeFoundUser: FfiConverterRustBuffer<FoundUser> {
+    override fun read(buf: ByteBuffer): FoundUser {
+        return FoundUser(
+            FfiConverterString.read(buf),
+            FfiConverterString.read(buf),
+            FfiConverterString.read(buf),
+            FfiConverterBoolean.read(buf),
+        )
+    }
+
+    override fun allocationSize(value: FoundUser) = (
+            FfiConverterString.allocationSize(value.`user`) +
+            FfiConverterString.allocationSize(value.`name`) +
+            FfiConverterString.allocationSize(value.`picture`) +
+            FfiConverterBoolean.allocationSize(value.`bot`)
+    )
+
+    override fun write(value: FoundUser, buf: ByteBuffer) {
+            FfiConverterString.write(value.`user`, buf)
+            FfiConverterString.write(value.`name`, buf)
+            FfiConverterString.write(value.`picture`, buf)
+            FfiConverterBoolean.write(value.`bot`, buf)
+    }
+}
+
+
+
+data class FoundUsers (
+    val `users`: List<FoundUser>
+    , 
+    /**
+     * As in `FoundMessages`.
+     */
+    val `next`: kotlin.String?
+    
+){
+    
+
+    
+
+    
+    companion object
+}
+
+/**
+ * @suppress
+ */
+public object FfiConverterTypeFoundUsers: FfiConverterRustBuffer<FoundUsers> {
+    override fun read(buf: ByteBuffer): FoundUsers {
+        return FoundUsers(
+            FfiConverterSequenceTypeFoundUser.read(buf),
+            FfiConverterOptionalString.read(buf),
+        )
+    }
+
+    override fun allocationSize(value: FoundUsers) = (
+            FfiConverterSequenceTypeFoundUser.allocationSize(value.`users`) +
+            FfiConverterOptionalString.allocationSize(value.`next`)
+    )
+
+    override fun write(value: FoundUsers, buf: ByteBuffer) {
+            FfiConverterSequenceTypeFoundUser.write(value.`users`, buf)
+            FfiConverterOptionalString.write(value.`next`, buf)
+    }
+}
+
+
+
+/**
+ * The offsets count UTF-16 units, and `end` is exclusive.
+ */
+data class Highlight (
+    val `start`: kotlin.Int
+    , 
+    val `end`: kotlin.Int
+    
+){
+    
+
+    
+
+    
+    companion object
+}
+
+/**
+ * @suppress
+ */
+public object FfiConverterTypeHighlight: FfiConverterRustBuffer<Highlight> {
+    override fun read(buf: ByteBuffer): Highlight {
+        return Highlight(
+            FfiConverterInt.read(buf),
+            FfiConverterInt.read(buf),
+        )
+    }
+
+    override fun allocationSize(value: Highlight) = (
+            FfiConverterInt.allocationSize(value.`start`) +
+            FfiConverterInt.allocationSize(value.`end`)
+    )
+
+    override fun write(value: Highlight, buf: ByteBuffer) {
+            FfiConverterInt.write(value.`start`, buf)
+            FfiConverterInt.write(value.`end`, buf)
+    }
+}
+
+
+
 data class Identity (
     val `app`: kotlin.String
     , 
@@ -4826,6 +5714,11 @@ data class InboxEntry (
     val `lastMessage`: MessagePreview?
     , 
     val `activityMs`: kotlin.Long
+    , 
+    /**
+     * The conversation's custom fields.
+     */
+    val `fields`: Map<kotlin.String, kotlin.String> = mapOf() 
     
 ){
     
@@ -4856,6 +5749,7 @@ public object FfiConverterTypeInboxEntry: FfiConverterRustBuffer<InboxEntry> {
             FfiConverterString.read(buf),
             FfiConverterOptionalTypeMessagePreview.read(buf),
             FfiConverterLong.read(buf),
+            FfiConverterMapStringString.read(buf),
         )
     }
 
@@ -4873,7 +5767,8 @@ public object FfiConverterTypeInboxEntry: FfiConverterRustBuffer<InboxEntry> {
             FfiConverterBoolean.allocationSize(value.`favourite`) +
             FfiConverterString.allocationSize(value.`draft`) +
             FfiConverterOptionalTypeMessagePreview.allocationSize(value.`lastMessage`) +
-            FfiConverterLong.allocationSize(value.`activityMs`)
+            FfiConverterLong.allocationSize(value.`activityMs`) +
+            FfiConverterMapStringString.allocationSize(value.`fields`)
     )
 
     override fun write(value: InboxEntry, buf: ByteBuffer) {
@@ -4891,6 +5786,7 @@ public object FfiConverterTypeInboxEntry: FfiConverterRustBuffer<InboxEntry> {
             FfiConverterString.write(value.`draft`, buf)
             FfiConverterOptionalTypeMessagePreview.write(value.`lastMessage`, buf)
             FfiConverterLong.write(value.`activityMs`, buf)
+            FfiConverterMapStringString.write(value.`fields`, buf)
     }
 }
 
@@ -5004,6 +5900,47 @@ public object FfiConverterTypeKeyWarning: FfiConverterRustBuffer<KeyWarning> {
             FfiConverterString.write(value.`user`, buf)
             FfiConverterString.write(value.`device`, buf)
             FfiConverterLong.write(value.`timeMs`, buf)
+    }
+}
+
+
+
+/**
+ * A file that is uploaded when its message has its turn. It must stay at `path` until then.
+ */
+data class LocalFile (
+    val `path`: kotlin.String
+    , 
+    val `upload`: Upload
+    
+){
+    
+
+    
+
+    
+    companion object
+}
+
+/**
+ * @suppress
+ */
+public object FfiConverterTypeLocalFile: FfiConverterRustBuffer<LocalFile> {
+    override fun read(buf: ByteBuffer): LocalFile {
+        return LocalFile(
+            FfiConverterString.read(buf),
+            FfiConverterTypeUpload.read(buf),
+        )
+    }
+
+    override fun allocationSize(value: LocalFile) = (
+            FfiConverterString.allocationSize(value.`path`) +
+            FfiConverterTypeUpload.allocationSize(value.`upload`)
+    )
+
+    override fun write(value: LocalFile, buf: ByteBuffer) {
+            FfiConverterString.write(value.`path`, buf)
+            FfiConverterTypeUpload.write(value.`upload`, buf)
     }
 }
 
@@ -5302,6 +6239,65 @@ public object FfiConverterTypeOwnDevice: FfiConverterRustBuffer<OwnDevice> {
 
 
 /**
+ * A change in the outbox.
+ */
+data class PendingChange (
+    val `conversation`: kotlin.String
+    , 
+    val `clientId`: kotlin.String
+    , 
+    val `seq`: kotlin.Long
+    , 
+    val `change`: MessageChange
+    , 
+    /**
+     * It is unset while the client keeps trying. A failed change stays until it is cancelled.
+     */
+    val `failure`: Failure?
+    
+){
+    
+
+    
+
+    
+    companion object
+}
+
+/**
+ * @suppress
+ */
+public object FfiConverterTypePendingChange: FfiConverterRustBuffer<PendingChange> {
+    override fun read(buf: ByteBuffer): PendingChange {
+        return PendingChange(
+            FfiConverterString.read(buf),
+            FfiConverterString.read(buf),
+            FfiConverterLong.read(buf),
+            FfiConverterTypeMessageChange.read(buf),
+            FfiConverterOptionalTypeFailure.read(buf),
+        )
+    }
+
+    override fun allocationSize(value: PendingChange) = (
+            FfiConverterString.allocationSize(value.`conversation`) +
+            FfiConverterString.allocationSize(value.`clientId`) +
+            FfiConverterLong.allocationSize(value.`seq`) +
+            FfiConverterTypeMessageChange.allocationSize(value.`change`) +
+            FfiConverterOptionalTypeFailure.allocationSize(value.`failure`)
+    )
+
+    override fun write(value: PendingChange, buf: ByteBuffer) {
+            FfiConverterString.write(value.`conversation`, buf)
+            FfiConverterString.write(value.`clientId`, buf)
+            FfiConverterLong.write(value.`seq`, buf)
+            FfiConverterTypeMessageChange.write(value.`change`, buf)
+            FfiConverterOptionalTypeFailure.write(value.`failure`, buf)
+    }
+}
+
+
+
+/**
  * A message in the outbox.
  */
 data class PendingSend (
@@ -5320,6 +6316,11 @@ data class PendingSend (
      * It is unset while the client keeps trying. A failed send stays until it is cancelled.
      */
     val `failure`: Failure?
+    , 
+    /**
+     * The paths of its local files, until all of them are uploaded.
+     */
+    val `uploads`: List<kotlin.String> = listOf() 
     
 ){
     
@@ -5341,6 +6342,7 @@ public object FfiConverterTypePendingSend: FfiConverterRustBuffer<PendingSend> {
             FfiConverterTypeMessage.read(buf),
             FfiConverterLong.read(buf),
             FfiConverterOptionalTypeFailure.read(buf),
+            FfiConverterSequenceString.read(buf),
         )
     }
 
@@ -5349,7 +6351,8 @@ public object FfiConverterTypePendingSend: FfiConverterRustBuffer<PendingSend> {
             FfiConverterString.allocationSize(value.`clientId`) +
             FfiConverterTypeMessage.allocationSize(value.`message`) +
             FfiConverterLong.allocationSize(value.`timeMs`) +
-            FfiConverterOptionalTypeFailure.allocationSize(value.`failure`)
+            FfiConverterOptionalTypeFailure.allocationSize(value.`failure`) +
+            FfiConverterSequenceString.allocationSize(value.`uploads`)
     )
 
     override fun write(value: PendingSend, buf: ByteBuffer) {
@@ -5358,6 +6361,7 @@ public object FfiConverterTypePendingSend: FfiConverterRustBuffer<PendingSend> {
             FfiConverterTypeMessage.write(value.`message`, buf)
             FfiConverterLong.write(value.`timeMs`, buf)
             FfiConverterOptionalTypeFailure.write(value.`failure`, buf)
+            FfiConverterSequenceString.write(value.`uploads`, buf)
     }
 }
 
@@ -5468,6 +6472,120 @@ public object FfiConverterTypePresence: FfiConverterRustBuffer<Presence> {
 
 
 
+data class Profile (
+    val `user`: kotlin.String
+    , 
+    /**
+     * Empty if the user has set none.
+     */
+    val `name`: kotlin.String
+    , 
+    /**
+     * A URL, or `avatar:` and a hash for an image that `Users/GetAvatar` returns.
+     */
+    val `picture`: kotlin.String
+    , 
+    val `fields`: Map<kotlin.String, kotlin.String>
+    
+){
+    
+
+    
+
+    
+    companion object
+}
+
+/**
+ * @suppress
+ */
+public object FfiConverterTypeProfile: FfiConverterRustBuffer<Profile> {
+    override fun read(buf: ByteBuffer): Profile {
+        return Profile(
+            FfiConverterString.read(buf),
+            FfiConverterString.read(buf),
+            FfiConverterString.read(buf),
+            FfiConverterMapStringString.read(buf),
+        )
+    }
+
+    override fun allocationSize(value: Profile) = (
+            FfiConverterString.allocationSize(value.`user`) +
+            FfiConverterString.allocationSize(value.`name`) +
+            FfiConverterString.allocationSize(value.`picture`) +
+            FfiConverterMapStringString.allocationSize(value.`fields`)
+    )
+
+    override fun write(value: Profile, buf: ByteBuffer) {
+            FfiConverterString.write(value.`user`, buf)
+            FfiConverterString.write(value.`name`, buf)
+            FfiConverterString.write(value.`picture`, buf)
+            FfiConverterMapStringString.write(value.`fields`, buf)
+    }
+}
+
+
+
+/**
+ * The message of a push.
+ */
+data class PushMessage (
+    val `conversation`: kotlin.String
+    , 
+    /**
+     * Decrypted, with its last edit.
+     */
+    val `event`: Event
+    , 
+    /**
+     * As in the payload; empty if that has none.
+     */
+    val `senderName`: kotlin.String
+    , 
+    /**
+     * The same.
+     */
+    val `conversationTitle`: kotlin.String
+    
+){
+    
+
+    
+
+    
+    companion object
+}
+
+/**
+ * @suppress
+ */
+public object FfiConverterTypePushMessage: FfiConverterRustBuffer<PushMessage> {
+    override fun read(buf: ByteBuffer): PushMessage {
+        return PushMessage(
+            FfiConverterString.read(buf),
+            FfiConverterTypeEvent.read(buf),
+            FfiConverterString.read(buf),
+            FfiConverterString.read(buf),
+        )
+    }
+
+    override fun allocationSize(value: PushMessage) = (
+            FfiConverterString.allocationSize(value.`conversation`) +
+            FfiConverterTypeEvent.allocationSize(value.`event`) +
+            FfiConverterString.allocationSize(value.`senderName`) +
+            FfiConverterString.allocationSize(value.`conversationTitle`)
+    )
+
+    override fun write(value: PushMessage, buf: ByteBuffer) {
+            FfiConverterString.write(value.`conversation`, buf)
+            FfiConverterTypeEvent.write(value.`event`, buf)
+            FfiConverterString.write(value.`senderName`, buf)
+            FfiConverterString.write(value.`conversationTitle`, buf)
+    }
+}
+
+
+
 data class Reaction (
     val `name`: kotlin.String
     , 
@@ -5558,6 +6676,57 @@ public object FfiConverterTypeSafetyNumber: FfiConverterRustBuffer<SafetyNumber>
             FfiConverterString.write(value.`number`, buf)
             FfiConverterBoolean.write(value.`verified`, buf)
             FfiConverterBoolean.write(value.`changed`, buf)
+    }
+}
+
+
+
+data class SearchHit (
+    val `conversation`: kotlin.String
+    , 
+    val `message`: MessagePreview
+    , 
+    val `timeMs`: kotlin.Long
+    , 
+    /**
+     * The matches in the message's text.
+     */
+    val `highlights`: List<Highlight>
+    
+){
+    
+
+    
+
+    
+    companion object
+}
+
+/**
+ * @suppress
+ */
+public object FfiConverterTypeSearchHit: FfiConverterRustBuffer<SearchHit> {
+    override fun read(buf: ByteBuffer): SearchHit {
+        return SearchHit(
+            FfiConverterString.read(buf),
+            FfiConverterTypeMessagePreview.read(buf),
+            FfiConverterLong.read(buf),
+            FfiConverterSequenceTypeHighlight.read(buf),
+        )
+    }
+
+    override fun allocationSize(value: SearchHit) = (
+            FfiConverterString.allocationSize(value.`conversation`) +
+            FfiConverterTypeMessagePreview.allocationSize(value.`message`) +
+            FfiConverterLong.allocationSize(value.`timeMs`) +
+            FfiConverterSequenceTypeHighlight.allocationSize(value.`highlights`)
+    )
+
+    override fun write(value: SearchHit, buf: ByteBuffer) {
+            FfiConverterString.write(value.`conversation`, buf)
+            FfiConverterTypeMessagePreview.write(value.`message`, buf)
+            FfiConverterLong.write(value.`timeMs`, buf)
+            FfiConverterSequenceTypeHighlight.write(value.`highlights`, buf)
     }
 }
 
@@ -5695,7 +6864,7 @@ public object FfiConverterTypeTextEntity: FfiConverterRustBuffer<TextEntity> {
  */
 data class TimelineState (
     /**
-     * At most 150, the oldest first, with edits, deletions and reactions applied.
+     * At most 150, the oldest first, with edits, deletions and reactions applied, also the user's queued ones.
      */
     val `events`: List<Event>
     , 
@@ -6735,6 +7904,171 @@ public object FfiConverterTypeInboxFilter: FfiConverterRustBuffer<InboxFilter> {
 
 
 
+
+enum class LogLevel {
+    
+    DEBUG,
+    INFO,
+    WARNING,
+    ERROR;
+
+    
+
+
+    companion object
+}
+
+
+/**
+ * @suppress
+ */
+public object FfiConverterTypeLogLevel: FfiConverterRustBuffer<LogLevel> {
+    override fun read(buf: ByteBuffer) = try {
+        
+        LogLevel.entries[buf.getInt() - 1]
+        
+    } catch (e: IndexOutOfBoundsException) {
+        throw RuntimeException("invalid enum value, something is very wrong!!", e)
+    }
+
+    override fun allocationSize(value: LogLevel) = 4UL
+
+    override fun write(value: LogLevel, buf: ByteBuffer) {
+        buf.putInt(value.ordinal + 1)
+    }
+}
+
+
+
+
+
+/**
+ * A change of an earlier message.
+ */
+sealed class MessageChange {
+    
+    /**
+     * Replaces the content, the entities and the fields.
+     */
+    data class Edit(
+        val `message`: stentor.Message) : MessageChange()
+        
+    {
+        
+
+        companion object
+    }
+    
+    object Delete : MessageChange()
+    
+    
+    data class React(
+        val `reaction`: kotlin.String) : MessageChange()
+        
+    {
+        
+
+        companion object
+    }
+    
+    data class Unreact(
+        val `reaction`: kotlin.String) : MessageChange()
+        
+    {
+        
+
+        companion object
+    }
+    
+
+    
+
+    
+    
+
+
+    companion object
+}
+
+/**
+ * @suppress
+ */
+public object FfiConverterTypeMessageChange : FfiConverterRustBuffer<MessageChange>{
+    override fun read(buf: ByteBuffer): MessageChange {
+        return when(buf.getInt()) {
+            1 -> MessageChange.Edit(
+                FfiConverterTypeMessage.read(buf),
+                )
+            2 -> MessageChange.Delete
+            3 -> MessageChange.React(
+                FfiConverterString.read(buf),
+                )
+            4 -> MessageChange.Unreact(
+                FfiConverterString.read(buf),
+                )
+            else -> throw RuntimeException("invalid enum value, something is very wrong!!")
+        }
+    }
+
+    override fun allocationSize(value: MessageChange): ULong = when(value) {
+        is MessageChange.Edit -> {
+            // Add the size for the Int that specifies the variant plus the size needed for all fields
+            (
+                4UL
+                + FfiConverterTypeMessage.allocationSize(value.`message`)
+            )
+        }
+        is MessageChange.Delete -> {
+            // Add the size for the Int that specifies the variant plus the size needed for all fields
+            (
+                4UL
+            )
+        }
+        is MessageChange.React -> {
+            // Add the size for the Int that specifies the variant plus the size needed for all fields
+            (
+                4UL
+                + FfiConverterString.allocationSize(value.`reaction`)
+            )
+        }
+        is MessageChange.Unreact -> {
+            // Add the size for the Int that specifies the variant plus the size needed for all fields
+            (
+                4UL
+                + FfiConverterString.allocationSize(value.`reaction`)
+            )
+        }
+    }
+
+    override fun write(value: MessageChange, buf: ByteBuffer) {
+        when(value) {
+            is MessageChange.Edit -> {
+                buf.putInt(1)
+                FfiConverterTypeMessage.write(value.`message`, buf)
+                Unit
+            }
+            is MessageChange.Delete -> {
+                buf.putInt(2)
+                Unit
+            }
+            is MessageChange.React -> {
+                buf.putInt(3)
+                FfiConverterString.write(value.`reaction`, buf)
+                Unit
+            }
+            is MessageChange.Unreact -> {
+                buf.putInt(4)
+                FfiConverterString.write(value.`reaction`, buf)
+                Unit
+            }
+        }.let { /* this makes the `when` an expression, which ensures it is exhaustive */ }
+    }
+}
+
+
+
+
+
 sealed class NativeContent {
     
     data class AtPath(
@@ -7269,6 +8603,51 @@ public object FfiConverterTypePushProvider: FfiConverterRustBuffer<PushProvider>
 
 
 
+/**
+ * What a client downloads.
+ */
+
+enum class SyncMode {
+    
+    /**
+     * Every event of every conversation, from the first one on.
+     */
+    EVERYTHING,
+    /**
+     * The inbox, new events, and what timelines show. Use it for an app.
+     */
+    ON_DEMAND;
+
+    
+
+
+    companion object
+}
+
+
+/**
+ * @suppress
+ */
+public object FfiConverterTypeSyncMode: FfiConverterRustBuffer<SyncMode> {
+    override fun read(buf: ByteBuffer) = try {
+        
+        SyncMode.entries[buf.getInt() - 1]
+        
+    } catch (e: IndexOutOfBoundsException) {
+        throw RuntimeException("invalid enum value, something is very wrong!!", e)
+    }
+
+    override fun allocationSize(value: SyncMode) = 4UL
+
+    override fun write(value: SyncMode, buf: ByteBuffer) {
+        buf.putInt(value.ordinal + 1)
+    }
+}
+
+
+
+
+
 
 /**
  * @suppress
@@ -7359,6 +8738,38 @@ public object FfiConverterOptionalByteArray: FfiConverterRustBuffer<kotlin.ByteA
         } else {
             buf.put(1)
             FfiConverterByteArray.write(value, buf)
+        }
+    }
+}
+
+
+
+
+/**
+ * @suppress
+ */
+public object FfiConverterOptionalTypeNativeLogger: FfiConverterRustBuffer<NativeLogger?> {
+    override fun read(buf: ByteBuffer): NativeLogger? {
+        if (buf.get().toInt() == 0) {
+            return null
+        }
+        return FfiConverterTypeNativeLogger.read(buf)
+    }
+
+    override fun allocationSize(value: NativeLogger?): ULong {
+        if (value == null) {
+            return 1UL
+        } else {
+            return 1UL + FfiConverterTypeNativeLogger.allocationSize(value)
+        }
+    }
+
+    override fun write(value: NativeLogger?, buf: ByteBuffer) {
+        if (value == null) {
+            buf.put(0)
+        } else {
+            buf.put(1)
+            FfiConverterTypeNativeLogger.write(value, buf)
         }
     }
 }
@@ -7487,6 +8898,38 @@ public object FfiConverterOptionalTypePollResult: FfiConverterRustBuffer<PollRes
         } else {
             buf.put(1)
             FfiConverterTypePollResult.write(value, buf)
+        }
+    }
+}
+
+
+
+
+/**
+ * @suppress
+ */
+public object FfiConverterOptionalTypePushMessage: FfiConverterRustBuffer<PushMessage?> {
+    override fun read(buf: ByteBuffer): PushMessage? {
+        if (buf.get().toInt() == 0) {
+            return null
+        }
+        return FfiConverterTypePushMessage.read(buf)
+    }
+
+    override fun allocationSize(value: PushMessage?): ULong {
+        if (value == null) {
+            return 1UL
+        } else {
+            return 1UL + FfiConverterTypePushMessage.allocationSize(value)
+        }
+    }
+
+    override fun write(value: PushMessage?, buf: ByteBuffer) {
+        if (value == null) {
+            buf.put(0)
+        } else {
+            buf.put(1)
+            FfiConverterTypePushMessage.write(value, buf)
         }
     }
 }
@@ -7789,6 +9232,62 @@ public object FfiConverterSequenceTypeFileInfo: FfiConverterRustBuffer<List<File
 /**
  * @suppress
  */
+public object FfiConverterSequenceTypeFoundUser: FfiConverterRustBuffer<List<FoundUser>> {
+    override fun read(buf: ByteBuffer): List<FoundUser> {
+        val len = buf.getInt()
+        return List<FoundUser>(len) {
+            FfiConverterTypeFoundUser.read(buf)
+        }
+    }
+
+    override fun allocationSize(value: List<FoundUser>): ULong {
+        val sizeForLength = 4UL
+        val sizeForItems = value.map { FfiConverterTypeFoundUser.allocationSize(it) }.sum()
+        return sizeForLength + sizeForItems
+    }
+
+    override fun write(value: List<FoundUser>, buf: ByteBuffer) {
+        buf.putInt(value.size)
+        value.iterator().forEach {
+            FfiConverterTypeFoundUser.write(it, buf)
+        }
+    }
+}
+
+
+
+
+/**
+ * @suppress
+ */
+public object FfiConverterSequenceTypeHighlight: FfiConverterRustBuffer<List<Highlight>> {
+    override fun read(buf: ByteBuffer): List<Highlight> {
+        val len = buf.getInt()
+        return List<Highlight>(len) {
+            FfiConverterTypeHighlight.read(buf)
+        }
+    }
+
+    override fun allocationSize(value: List<Highlight>): ULong {
+        val sizeForLength = 4UL
+        val sizeForItems = value.map { FfiConverterTypeHighlight.allocationSize(it) }.sum()
+        return sizeForLength + sizeForItems
+    }
+
+    override fun write(value: List<Highlight>, buf: ByteBuffer) {
+        buf.putInt(value.size)
+        value.iterator().forEach {
+            FfiConverterTypeHighlight.write(it, buf)
+        }
+    }
+}
+
+
+
+
+/**
+ * @suppress
+ */
 public object FfiConverterSequenceTypeInboxEntry: FfiConverterRustBuffer<List<InboxEntry>> {
     override fun read(buf: ByteBuffer): List<InboxEntry> {
         val len = buf.getInt()
@@ -7845,6 +9344,34 @@ public object FfiConverterSequenceTypeKeyWarning: FfiConverterRustBuffer<List<Ke
 /**
  * @suppress
  */
+public object FfiConverterSequenceTypeLocalFile: FfiConverterRustBuffer<List<LocalFile>> {
+    override fun read(buf: ByteBuffer): List<LocalFile> {
+        val len = buf.getInt()
+        return List<LocalFile>(len) {
+            FfiConverterTypeLocalFile.read(buf)
+        }
+    }
+
+    override fun allocationSize(value: List<LocalFile>): ULong {
+        val sizeForLength = 4UL
+        val sizeForItems = value.map { FfiConverterTypeLocalFile.allocationSize(it) }.sum()
+        return sizeForLength + sizeForItems
+    }
+
+    override fun write(value: List<LocalFile>, buf: ByteBuffer) {
+        buf.putInt(value.size)
+        value.iterator().forEach {
+            FfiConverterTypeLocalFile.write(it, buf)
+        }
+    }
+}
+
+
+
+
+/**
+ * @suppress
+ */
 public object FfiConverterSequenceTypeOwnDevice: FfiConverterRustBuffer<List<OwnDevice>> {
     override fun read(buf: ByteBuffer): List<OwnDevice> {
         val len = buf.getInt()
@@ -7863,6 +9390,34 @@ public object FfiConverterSequenceTypeOwnDevice: FfiConverterRustBuffer<List<Own
         buf.putInt(value.size)
         value.iterator().forEach {
             FfiConverterTypeOwnDevice.write(it, buf)
+        }
+    }
+}
+
+
+
+
+/**
+ * @suppress
+ */
+public object FfiConverterSequenceTypePendingChange: FfiConverterRustBuffer<List<PendingChange>> {
+    override fun read(buf: ByteBuffer): List<PendingChange> {
+        val len = buf.getInt()
+        return List<PendingChange>(len) {
+            FfiConverterTypePendingChange.read(buf)
+        }
+    }
+
+    override fun allocationSize(value: List<PendingChange>): ULong {
+        val sizeForLength = 4UL
+        val sizeForItems = value.map { FfiConverterTypePendingChange.allocationSize(it) }.sum()
+        return sizeForLength + sizeForItems
+    }
+
+    override fun write(value: List<PendingChange>, buf: ByteBuffer) {
+        buf.putInt(value.size)
+        value.iterator().forEach {
+            FfiConverterTypePendingChange.write(it, buf)
         }
     }
 }
@@ -7929,6 +9484,34 @@ public object FfiConverterSequenceTypePresence: FfiConverterRustBuffer<List<Pres
 /**
  * @suppress
  */
+public object FfiConverterSequenceTypeProfile: FfiConverterRustBuffer<List<Profile>> {
+    override fun read(buf: ByteBuffer): List<Profile> {
+        val len = buf.getInt()
+        return List<Profile>(len) {
+            FfiConverterTypeProfile.read(buf)
+        }
+    }
+
+    override fun allocationSize(value: List<Profile>): ULong {
+        val sizeForLength = 4UL
+        val sizeForItems = value.map { FfiConverterTypeProfile.allocationSize(it) }.sum()
+        return sizeForLength + sizeForItems
+    }
+
+    override fun write(value: List<Profile>, buf: ByteBuffer) {
+        buf.putInt(value.size)
+        value.iterator().forEach {
+            FfiConverterTypeProfile.write(it, buf)
+        }
+    }
+}
+
+
+
+
+/**
+ * @suppress
+ */
 public object FfiConverterSequenceTypeReaction: FfiConverterRustBuffer<List<Reaction>> {
     override fun read(buf: ByteBuffer): List<Reaction> {
         val len = buf.getInt()
@@ -7947,6 +9530,34 @@ public object FfiConverterSequenceTypeReaction: FfiConverterRustBuffer<List<Reac
         buf.putInt(value.size)
         value.iterator().forEach {
             FfiConverterTypeReaction.write(it, buf)
+        }
+    }
+}
+
+
+
+
+/**
+ * @suppress
+ */
+public object FfiConverterSequenceTypeSearchHit: FfiConverterRustBuffer<List<SearchHit>> {
+    override fun read(buf: ByteBuffer): List<SearchHit> {
+        val len = buf.getInt()
+        return List<SearchHit>(len) {
+            FfiConverterTypeSearchHit.read(buf)
+        }
+    }
+
+    override fun allocationSize(value: List<SearchHit>): ULong {
+        val sizeForLength = 4UL
+        val sizeForItems = value.map { FfiConverterTypeSearchHit.allocationSize(it) }.sum()
+        return sizeForLength + sizeForItems
+    }
+
+    override fun write(value: List<SearchHit>, buf: ByteBuffer) {
+        buf.putInt(value.size)
+        value.iterator().forEach {
+            FfiConverterTypeSearchHit.write(it, buf)
         }
     }
 }
@@ -8121,6 +9732,39 @@ public object FfiConverterMapStringString: FfiConverterRustBuffer<Map<kotlin.Str
         // lift function
         { },
         
+        // Error FFI converter
+        NativeException.ErrorHandler,
+    )
+    }
+
+        /**
+         * Replaces the process's logger.
+         */ fun `nativeSetLogger`(`level`: LogLevel, `logger`: NativeLogger?)
+        = 
+    uniffiRustCall() { _status ->
+    UniffiLib.uniffi_stentor_ffi_fn_func_native_set_logger(
+    
+        
+        FfiConverterTypeLogLevel.lower(`level`),
+        FfiConverterOptionalTypeNativeLogger.lower(`logger`),_status)
+}
+    
+    
+
+    @Throws(NativeException::class)
+    @Suppress("ASSIGNED_BUT_NEVER_ACCESSED_VARIABLE")
+     suspend fun `nativeResolvePush`(`options`: Options, `roots`: List<kotlin.ByteArray>?, `tokens`: NativeTokenSource, `payload`: kotlin.String) : PushMessage? {
+        return uniffiRustCallAsync(
+        UniffiLib.uniffi_stentor_ffi_fn_func_native_resolve_push(
+        FfiConverterTypeOptions.lower(`options`),
+        FfiConverterOptionalSequenceByteArray.lower(`roots`),
+        FfiConverterTypeNativeTokenSource.lower(`tokens`),
+        FfiConverterString.lower(`payload`),),
+        { future, callback, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_poll_rust_buffer(future, callback, continuation) },
+        { future, continuation -> UniffiLib.ffi_stentor_ffi_rust_future_complete_rust_buffer(future, continuation) },
+        { future -> UniffiLib.ffi_stentor_ffi_rust_future_free_rust_buffer(future) },
+        // lift function
+        { FfiConverterOptionalTypePushMessage.lift(it) },
         // Error FFI converter
         NativeException.ErrorHandler,
     )

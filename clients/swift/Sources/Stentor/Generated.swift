@@ -704,6 +704,15 @@ public protocol NativeClientProtocol: AnyObject, Sendable {
     func unreact(_ conversation: String, _ seq: Int64, _ reaction: String) async throws 
     
     /**
+     * Returns when the store is released.
+     */
+    func pause() async throws 
+    
+    func resume() async throws 
+    
+    func profiles(_ users: [String]) async throws  -> [Profile]
+    
+    /**
      * `credentials` is the project of an FCM token, or the bundle id of an APNs token.
      */
     func registerPush(_ provider: PushProvider, _ token: String, _ voipToken: String, _ timeZone: String, _ language: String, _ credentials: String, _ dataOnly: Bool) async throws 
@@ -712,13 +721,27 @@ public protocol NativeClientProtocol: AnyObject, Sendable {
     
     func unregisterPush() async throws 
     
+    func updateProfile(_ name: String?, _ picture: String?, _ fields: [String: String]) async throws 
+    
     func watchPresence(_ conversations: [String], _ users: [String]) async throws 
+    
+    func resolvePush(_ payload: String) async throws  -> PushMessage?
+    
+    func enqueueChange(_ conversation: String, _ seq: Int64, _ change: MessageChange) async throws  -> String
+    
+    func enqueueWithFiles(_ conversation: String, _ message: Message, _ files: [LocalFile]) async throws  -> String
+    
+    func pendingChanges() async throws  -> [PendingChange]
+    
+    func search(_ query: String, _ conversation: String?, _ after: String?) async throws  -> FoundMessages
+    
+    func searchUsers(_ query: String, _ after: String?) async throws  -> FoundUsers
     
     func applaud(_ conversation: String, _ reaction: Int32) async throws 
     
     func liveRoom(_ conversation: String) async throws  -> NativeTimeline
     
-    func timeline(_ conversation: String, _ thread: Int64?) throws  -> NativeTimeline
+    func timeline(_ conversation: String, _ thread: Int64?, _ withoutThreadReplies: Bool) throws  -> NativeTimeline
     
 }
 open class NativeClient: NativeClientProtocol, @unchecked Sendable {
@@ -775,11 +798,11 @@ open class NativeClient: NativeClientProtocol, @unchecked Sendable {
     /**
      * `roots` are the platform's authorities as DER, where the library cannot ask the platform itself.
      */
-public static func start(_ options: Options, _ roots: [Data]?, _ tokens: NativeTokenSource)async throws  -> NativeClient  {
+public static func start(_ options: Options, _ roots: [Data]?, _ tokens: NativeTokenSource, _ mode: SyncMode)async throws  -> NativeClient  {
     return
         try  await uniffiRustCallAsync(
             rustFutureFunc: {
-                uniffi_stentor_ffi_fn_constructor_nativeclient_start(FfiConverterTypeOptions_lower(options),FfiConverterOptionSequenceData.lower(roots),FfiConverterTypeNativeTokenSource_lower(tokens)
+                uniffi_stentor_ffi_fn_constructor_nativeclient_start(FfiConverterTypeOptions_lower(options),FfiConverterOptionSequenceData.lower(roots),FfiConverterTypeNativeTokenSource_lower(tokens),FfiConverterTypeSyncMode_lower(mode)
                 )
             },
             pollFunc: ffi_stentor_ffi_rust_future_poll_u64,
@@ -1393,6 +1416,57 @@ open func unreact(_ conversation: String, _ seq: Int64, _ reaction: String)async
 }
     
     /**
+     * Returns when the store is released.
+     */
+open func pause()async throws   {
+    return
+        try  await uniffiRustCallAsync(
+            rustFutureFunc: {
+                uniffi_stentor_ffi_fn_method_nativeclient_pause(
+                        self.uniffiCloneHandle()
+                )
+            },
+            pollFunc: ffi_stentor_ffi_rust_future_poll_void,
+            completeFunc: ffi_stentor_ffi_rust_future_complete_void,
+            freeFunc: ffi_stentor_ffi_rust_future_free_void,
+            liftFunc: { $0 },
+            errorHandler: FfiConverterTypeNativeError_lift
+        )
+}
+    
+open func resume()async throws   {
+    return
+        try  await uniffiRustCallAsync(
+            rustFutureFunc: {
+                uniffi_stentor_ffi_fn_method_nativeclient_resume(
+                        self.uniffiCloneHandle()
+                )
+            },
+            pollFunc: ffi_stentor_ffi_rust_future_poll_void,
+            completeFunc: ffi_stentor_ffi_rust_future_complete_void,
+            freeFunc: ffi_stentor_ffi_rust_future_free_void,
+            liftFunc: { $0 },
+            errorHandler: FfiConverterTypeNativeError_lift
+        )
+}
+    
+open func profiles(_ users: [String])async throws  -> [Profile]  {
+    return
+        try  await uniffiRustCallAsync(
+            rustFutureFunc: {
+                uniffi_stentor_ffi_fn_method_nativeclient_profiles(
+                        self.uniffiCloneHandle(),FfiConverterSequenceString.lower(users)
+                )
+            },
+            pollFunc: ffi_stentor_ffi_rust_future_poll_rust_buffer,
+            completeFunc: ffi_stentor_ffi_rust_future_complete_rust_buffer,
+            freeFunc: ffi_stentor_ffi_rust_future_free_rust_buffer,
+            liftFunc: FfiConverterSequenceTypeProfile.lift,
+            errorHandler: FfiConverterTypeNativeError_lift
+        )
+}
+    
+    /**
      * `credentials` is the project of an FCM token, or the bundle id of an APNs token.
      */
 open func registerPush(_ provider: PushProvider, _ token: String, _ voipToken: String, _ timeZone: String, _ language: String, _ credentials: String, _ dataOnly: Bool)async throws   {
@@ -1443,6 +1517,22 @@ open func unregisterPush()async throws   {
         )
 }
     
+open func updateProfile(_ name: String?, _ picture: String?, _ fields: [String: String])async throws   {
+    return
+        try  await uniffiRustCallAsync(
+            rustFutureFunc: {
+                uniffi_stentor_ffi_fn_method_nativeclient_update_profile(
+                        self.uniffiCloneHandle(),FfiConverterOptionString.lower(name),FfiConverterOptionString.lower(picture),FfiConverterDictionaryStringString.lower(fields)
+                )
+            },
+            pollFunc: ffi_stentor_ffi_rust_future_poll_void,
+            completeFunc: ffi_stentor_ffi_rust_future_complete_void,
+            freeFunc: ffi_stentor_ffi_rust_future_free_void,
+            liftFunc: { $0 },
+            errorHandler: FfiConverterTypeNativeError_lift
+        )
+}
+    
 open func watchPresence(_ conversations: [String], _ users: [String])async throws   {
     return
         try  await uniffiRustCallAsync(
@@ -1455,6 +1545,102 @@ open func watchPresence(_ conversations: [String], _ users: [String])async throw
             completeFunc: ffi_stentor_ffi_rust_future_complete_void,
             freeFunc: ffi_stentor_ffi_rust_future_free_void,
             liftFunc: { $0 },
+            errorHandler: FfiConverterTypeNativeError_lift
+        )
+}
+    
+open func resolvePush(_ payload: String)async throws  -> PushMessage?  {
+    return
+        try  await uniffiRustCallAsync(
+            rustFutureFunc: {
+                uniffi_stentor_ffi_fn_method_nativeclient_resolve_push(
+                        self.uniffiCloneHandle(),FfiConverterString.lower(payload)
+                )
+            },
+            pollFunc: ffi_stentor_ffi_rust_future_poll_rust_buffer,
+            completeFunc: ffi_stentor_ffi_rust_future_complete_rust_buffer,
+            freeFunc: ffi_stentor_ffi_rust_future_free_rust_buffer,
+            liftFunc: FfiConverterOptionTypePushMessage.lift,
+            errorHandler: FfiConverterTypeNativeError_lift
+        )
+}
+    
+open func enqueueChange(_ conversation: String, _ seq: Int64, _ change: MessageChange)async throws  -> String  {
+    return
+        try  await uniffiRustCallAsync(
+            rustFutureFunc: {
+                uniffi_stentor_ffi_fn_method_nativeclient_enqueue_change(
+                        self.uniffiCloneHandle(),FfiConverterString.lower(conversation),FfiConverterInt64.lower(seq),FfiConverterTypeMessageChange_lower(change)
+                )
+            },
+            pollFunc: ffi_stentor_ffi_rust_future_poll_rust_buffer,
+            completeFunc: ffi_stentor_ffi_rust_future_complete_rust_buffer,
+            freeFunc: ffi_stentor_ffi_rust_future_free_rust_buffer,
+            liftFunc: FfiConverterString.lift,
+            errorHandler: FfiConverterTypeNativeError_lift
+        )
+}
+    
+open func enqueueWithFiles(_ conversation: String, _ message: Message, _ files: [LocalFile])async throws  -> String  {
+    return
+        try  await uniffiRustCallAsync(
+            rustFutureFunc: {
+                uniffi_stentor_ffi_fn_method_nativeclient_enqueue_with_files(
+                        self.uniffiCloneHandle(),FfiConverterString.lower(conversation),FfiConverterTypeMessage_lower(message),FfiConverterSequenceTypeLocalFile.lower(files)
+                )
+            },
+            pollFunc: ffi_stentor_ffi_rust_future_poll_rust_buffer,
+            completeFunc: ffi_stentor_ffi_rust_future_complete_rust_buffer,
+            freeFunc: ffi_stentor_ffi_rust_future_free_rust_buffer,
+            liftFunc: FfiConverterString.lift,
+            errorHandler: FfiConverterTypeNativeError_lift
+        )
+}
+    
+open func pendingChanges()async throws  -> [PendingChange]  {
+    return
+        try  await uniffiRustCallAsync(
+            rustFutureFunc: {
+                uniffi_stentor_ffi_fn_method_nativeclient_pending_changes(
+                        self.uniffiCloneHandle()
+                )
+            },
+            pollFunc: ffi_stentor_ffi_rust_future_poll_rust_buffer,
+            completeFunc: ffi_stentor_ffi_rust_future_complete_rust_buffer,
+            freeFunc: ffi_stentor_ffi_rust_future_free_rust_buffer,
+            liftFunc: FfiConverterSequenceTypePendingChange.lift,
+            errorHandler: FfiConverterTypeNativeError_lift
+        )
+}
+    
+open func search(_ query: String, _ conversation: String?, _ after: String?)async throws  -> FoundMessages  {
+    return
+        try  await uniffiRustCallAsync(
+            rustFutureFunc: {
+                uniffi_stentor_ffi_fn_method_nativeclient_search(
+                        self.uniffiCloneHandle(),FfiConverterString.lower(query),FfiConverterOptionString.lower(conversation),FfiConverterOptionString.lower(after)
+                )
+            },
+            pollFunc: ffi_stentor_ffi_rust_future_poll_rust_buffer,
+            completeFunc: ffi_stentor_ffi_rust_future_complete_rust_buffer,
+            freeFunc: ffi_stentor_ffi_rust_future_free_rust_buffer,
+            liftFunc: FfiConverterTypeFoundMessages_lift,
+            errorHandler: FfiConverterTypeNativeError_lift
+        )
+}
+    
+open func searchUsers(_ query: String, _ after: String?)async throws  -> FoundUsers  {
+    return
+        try  await uniffiRustCallAsync(
+            rustFutureFunc: {
+                uniffi_stentor_ffi_fn_method_nativeclient_search_users(
+                        self.uniffiCloneHandle(),FfiConverterString.lower(query),FfiConverterOptionString.lower(after)
+                )
+            },
+            pollFunc: ffi_stentor_ffi_rust_future_poll_rust_buffer,
+            completeFunc: ffi_stentor_ffi_rust_future_complete_rust_buffer,
+            freeFunc: ffi_stentor_ffi_rust_future_free_rust_buffer,
+            liftFunc: FfiConverterTypeFoundUsers_lift,
             errorHandler: FfiConverterTypeNativeError_lift
         )
 }
@@ -1491,13 +1677,14 @@ open func liveRoom(_ conversation: String)async throws  -> NativeTimeline  {
         )
 }
     
-open func timeline(_ conversation: String, _ thread: Int64?)throws  -> NativeTimeline  {
+open func timeline(_ conversation: String, _ thread: Int64?, _ withoutThreadReplies: Bool)throws  -> NativeTimeline  {
     return try  FfiConverterTypeNativeTimeline_lift(try rustCallWithError(FfiConverterTypeNativeError_lift) {
         uniffiCallStatus in
     uniffi_stentor_ffi_fn_method_nativeclient_timeline(
             self.uniffiCloneHandle(),
         FfiConverterString.lower(conversation),
-        FfiConverterOptionInt64.lower(thread),uniffiCallStatus
+        FfiConverterOptionInt64.lower(thread),
+        FfiConverterBool.lower(withoutThreadReplies),uniffiCallStatus
     )
 })
 }
@@ -1545,6 +1732,211 @@ public func FfiConverterTypeNativeClient_lift(_ handle: UInt64) throws -> Native
 #endif
 @Sendable public func FfiConverterTypeNativeClient_lower(_ value: NativeClient) -> UInt64 {
     return FfiConverterTypeNativeClient.lower(value)
+}
+
+
+
+
+
+
+public protocol NativeLogger: AnyObject, Sendable {
+    
+    func log(_ level: LogLevel, _ line: String) throws 
+    
+}
+open class NativeLoggerImpl: NativeLogger, @unchecked Sendable {
+    fileprivate let handle: UInt64
+
+    /// Used to instantiate a [FFIObject] without an actual handle, for fakes in tests, mostly.
+#if swift(>=5.8)
+    @_documentation(visibility: private)
+#endif
+    public struct NoHandle {
+        public init() {}
+    }
+
+    // TODO: We'd like this to be `private` but for Swifty reasons,
+    // we can't implement `FfiConverter` without making this `required` and we can't
+    // make it `required` without making it `public`.
+#if swift(>=5.8)
+    @_documentation(visibility: private)
+#endif
+    required public init(unsafeFromHandle handle: UInt64) {
+        self.handle = handle
+    }
+
+    // This constructor can be used to instantiate a fake object.
+    // - Parameter noHandle: Placeholder value so we can have a constructor separate from the default empty one that may be implemented for classes extending [FFIObject].
+    //
+    // - Warning:
+    //     Any object instantiated with this constructor cannot be passed to an actual Rust-backed object. Since there isn't a backing handle the FFI lower functions will crash.
+#if swift(>=5.8)
+    @_documentation(visibility: private)
+#endif
+    public init(noHandle: NoHandle) {
+        self.handle = 0
+    }
+
+#if swift(>=5.8)
+    @_documentation(visibility: private)
+#endif
+    public func uniffiCloneHandle() -> UInt64 {
+        return try! rustCall { uniffi_stentor_ffi_fn_clone_nativelogger(self.handle, $0) }
+    }
+    // No primary constructor declared for this class.
+
+    deinit {
+        if handle == 0 {
+            // Mock objects have handle=0 don't try to free them
+            return
+        }
+
+        try! rustCall { uniffi_stentor_ffi_fn_free_nativelogger(handle, $0) }
+    }
+
+    
+
+    
+open func log(_ level: LogLevel, _ line: String)throws   {try rustCallWithError(FfiConverterTypeNativeError_lift) {
+        uniffiCallStatus in
+    uniffi_stentor_ffi_fn_method_nativelogger_log(
+            self.uniffiCloneHandle(),
+        FfiConverterTypeLogLevel_lower(level),
+        FfiConverterString.lower(line),uniffiCallStatus
+    )
+}
+}
+    
+
+    
+}
+
+
+
+// Put the implementation in a struct so we don't pollute the top-level namespace
+fileprivate struct UniffiCallbackInterfaceNativeLogger {
+
+    // Create the VTable using a series of closures.
+    // Swift automatically converts these into C callback functions.
+    //
+    // Store the vtable directly.
+    static let vtable: UniffiVTableCallbackInterfaceNativeLogger = UniffiVTableCallbackInterfaceNativeLogger(
+        uniffiFree: { (uniffiHandle: UInt64) -> () in
+            do {
+                try FfiConverterTypeNativeLogger.handleMap.remove(handle: uniffiHandle)
+            } catch {
+                print("Uniffi callback interface NativeLogger: handle missing in uniffiFree")
+            }
+        },
+        uniffiClone: { (uniffiHandle: UInt64) -> UInt64 in
+            do {
+                return try FfiConverterTypeNativeLogger.handleMap.clone(handle: uniffiHandle)
+            } catch {
+                fatalError("Uniffi callback interface NativeLogger: handle missing in uniffiClone")
+            }
+        },
+        log: { (
+            uniffiHandle: UInt64,
+            level: RustBuffer,
+            line: RustBuffer,
+            uniffiOutReturn: UnsafeMutableRawPointer,
+            uniffiCallStatus: UnsafeMutablePointer<RustCallStatus>
+        ) in
+            nonisolated(unsafe) let level = level
+            nonisolated(unsafe) let line = line
+
+            let makeCall: @Sendable () throws -> () = {
+                () throws -> () in
+                guard let uniffiObj = try? FfiConverterTypeNativeLogger.handleMap.get(handle: uniffiHandle) else {
+                    throw UniffiInternalError.unexpectedStaleHandle
+                }
+                return try uniffiObj.log(
+                    try FfiConverterTypeLogLevel_lift(level),
+                    try FfiConverterString.lift(line)
+                )
+            }
+
+            
+            let writeReturn = { () }
+            uniffiTraitInterfaceCallWithError(
+                callStatus: uniffiCallStatus,
+                makeCall: makeCall,
+                writeReturn: writeReturn,
+                lowerError: FfiConverterTypeNativeError_lower
+            )
+        }
+    )
+
+    // Rust stores this pointer for future callback invocations, so it must live
+    // for the process lifetime (not just for the init function call).
+    //
+    // `nonisolated(unsafe)` is needed under Swift 6 strict concurrency.
+    // This is safe because the pointee is initialized once during static init
+    // and never mutated by either side of the FFI.  Its fields are C function pointers.
+    nonisolated(unsafe) static let vtablePtr: UnsafePointer<UniffiVTableCallbackInterfaceNativeLogger> = {
+        let ptr = UnsafeMutablePointer<UniffiVTableCallbackInterfaceNativeLogger>.allocate(capacity: 1)
+        ptr.initialize(to: vtable)
+        return UnsafePointer(ptr)
+    }()
+}
+
+private func uniffiCallbackInitNativeLogger() {
+    uniffi_stentor_ffi_fn_init_callback_vtable_nativelogger(UniffiCallbackInterfaceNativeLogger.vtablePtr)
+}
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public struct FfiConverterTypeNativeLogger: FfiConverter {
+    fileprivate static let handleMap = UniffiHandleMap<NativeLogger>()
+
+    typealias FfiType = UInt64
+    typealias SwiftType = NativeLogger
+
+    public static func lift(_ handle: UInt64) throws -> NativeLogger {
+        if ((handle & 1) == 0) {
+            // Rust-generated handle, construct a new class that uses the handle to implement the
+            // interface
+            return NativeLoggerImpl(unsafeFromHandle: handle)
+        } else {
+            // Swift-generated handle, get the object from the handle map
+            return try handleMap.remove(handle: handle)
+        }
+    }
+
+    public static func lower(_ value: NativeLogger) -> UInt64 {
+         if let rustImpl = value as? NativeLoggerImpl {
+             // Rust-implemented object.  Clone the handle and return it
+            return rustImpl.uniffiCloneHandle()
+         } else {
+            // Swift object, generate a new vtable handle and return that.
+            return handleMap.insert(obj: value)
+         }
+    }
+
+    public static func read(from buf: inout (data: Data, offset: Data.Index)) throws -> NativeLogger {
+        let handle: UInt64 = try readInt(&buf)
+        return try lift(handle)
+    }
+
+    public static func write(_ value: NativeLogger, into buf: inout [UInt8]) {
+        writeInt(&buf, lower(value))
+    }
+}
+
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public func FfiConverterTypeNativeLogger_lift(_ handle: UInt64) throws -> NativeLogger {
+    return try FfiConverterTypeNativeLogger.lift(handle)
+}
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+@Sendable public func FfiConverterTypeNativeLogger_lower(_ value: NativeLogger) -> UInt64 {
+    return FfiConverterTypeNativeLogger.lower(value)
 }
 
 
@@ -2641,6 +3033,261 @@ public func FfiConverterTypeFileInfo_lift(_ buf: RustBuffer) throws -> FileInfo 
 }
 
 
+public struct FoundMessages: Equatable, Hashable {
+    /**
+     * The best match first.
+     */
+    public var hits: [SearchHit]
+    /**
+     * The `after` of the next page. It is unset on the last one; an earlier page can be empty.
+     */
+    public var next: String?
+    /**
+     * Matches can be missing, as while the index is being built.
+     */
+    public var incomplete: Bool
+
+    // Default memberwise initializers are never public by default, so we
+    // declare one manually.
+    public init(
+        /**
+         * The best match first.
+         */hits: [SearchHit], 
+        /**
+         * The `after` of the next page. It is unset on the last one; an earlier page can be empty.
+         */next: String?, 
+        /**
+         * Matches can be missing, as while the index is being built.
+         */incomplete: Bool) {
+        self.hits = hits
+        self.next = next
+        self.incomplete = incomplete
+    }
+
+    
+
+    
+}
+
+#if compiler(>=6)
+extension FoundMessages: Sendable {}
+#endif
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public struct FfiConverterTypeFoundMessages: FfiConverterRustBuffer {
+    public static func read(from buf: inout (data: Data, offset: Data.Index)) throws -> FoundMessages {
+        return
+            try FoundMessages(
+                hits: FfiConverterSequenceTypeSearchHit.read(from: &buf), 
+                next: FfiConverterOptionString.read(from: &buf), 
+                incomplete: FfiConverterBool.read(from: &buf)
+        )
+    }
+
+    public static func write(_ value: FoundMessages, into buf: inout [UInt8]) {
+        FfiConverterSequenceTypeSearchHit.write(value.hits, into: &buf)
+        FfiConverterOptionString.write(value.next, into: &buf)
+        FfiConverterBool.write(value.incomplete, into: &buf)
+    }
+}
+
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public func FfiConverterTypeFoundMessages_lift(_ buf: RustBuffer) throws -> FoundMessages {
+    return try FfiConverterTypeFoundMessages.lift(buf)
+}
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+@Sendable public func FfiConverterTypeFoundMessages_lower(_ value: FoundMessages) -> RustBuffer {
+    return FfiConverterTypeFoundMessages.lower(value)
+}
+
+
+public struct FoundUser: Equatable, Hashable {
+    public var user: String
+    public var name: String
+    public var picture: String
+    public var bot: Bool
+
+    // Default memberwise initializers are never public by default, so we
+    // declare one manually.
+    public init(user: String, name: String, picture: String, bot: Bool) {
+        self.user = user
+        self.name = name
+        self.picture = picture
+        self.bot = bot
+    }
+
+    
+
+    
+}
+
+#if compiler(>=6)
+extension FoundUser: Sendable {}
+#endif
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public struct FfiConverterTypeFoundUser: FfiConverterRustBuffer {
+    public static func read(from buf: inout (data: Data, offset: Data.Index)) throws -> FoundUser {
+        return
+            try FoundUser(
+                user: FfiConverterString.read(from: &buf), 
+                name: FfiConverterString.read(from: &buf), 
+                picture: FfiConverterString.read(from: &buf), 
+                bot: FfiConverterBool.read(from: &buf)
+        )
+    }
+
+    public static func write(_ value: FoundUser, into buf: inout [UInt8]) {
+        FfiConverterString.write(value.user, into: &buf)
+        FfiConverterString.write(value.name, into: &buf)
+        FfiConverterString.write(value.picture, into: &buf)
+        FfiConverterBool.write(value.bot, into: &buf)
+    }
+}
+
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public func FfiConverterTypeFoundUser_lift(_ buf: RustBuffer) throws -> FoundUser {
+    return try FfiConverterTypeFoundUser.lift(buf)
+}
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+@Sendable public func FfiConverterTypeFoundUser_lower(_ value: FoundUser) -> RustBuffer {
+    return FfiConverterTypeFoundUser.lower(value)
+}
+
+
+public struct FoundUsers: Equatable, Hashable {
+    public var users: [FoundUser]
+    /**
+     * As in `FoundMessages`.
+     */
+    public var next: String?
+
+    // Default memberwise initializers are never public by default, so we
+    // declare one manually.
+    public init(users: [FoundUser], 
+        /**
+         * As in `FoundMessages`.
+         */next: String?) {
+        self.users = users
+        self.next = next
+    }
+
+    
+
+    
+}
+
+#if compiler(>=6)
+extension FoundUsers: Sendable {}
+#endif
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public struct FfiConverterTypeFoundUsers: FfiConverterRustBuffer {
+    public static func read(from buf: inout (data: Data, offset: Data.Index)) throws -> FoundUsers {
+        return
+            try FoundUsers(
+                users: FfiConverterSequenceTypeFoundUser.read(from: &buf), 
+                next: FfiConverterOptionString.read(from: &buf)
+        )
+    }
+
+    public static func write(_ value: FoundUsers, into buf: inout [UInt8]) {
+        FfiConverterSequenceTypeFoundUser.write(value.users, into: &buf)
+        FfiConverterOptionString.write(value.next, into: &buf)
+    }
+}
+
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public func FfiConverterTypeFoundUsers_lift(_ buf: RustBuffer) throws -> FoundUsers {
+    return try FfiConverterTypeFoundUsers.lift(buf)
+}
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+@Sendable public func FfiConverterTypeFoundUsers_lower(_ value: FoundUsers) -> RustBuffer {
+    return FfiConverterTypeFoundUsers.lower(value)
+}
+
+
+/**
+ * The offsets count UTF-16 units, and `end` is exclusive.
+ */
+public struct Highlight: Equatable, Hashable {
+    public var start: Int32
+    public var end: Int32
+
+    // Default memberwise initializers are never public by default, so we
+    // declare one manually.
+    public init(start: Int32, end: Int32) {
+        self.start = start
+        self.end = end
+    }
+
+    
+
+    
+}
+
+#if compiler(>=6)
+extension Highlight: Sendable {}
+#endif
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public struct FfiConverterTypeHighlight: FfiConverterRustBuffer {
+    public static func read(from buf: inout (data: Data, offset: Data.Index)) throws -> Highlight {
+        return
+            try Highlight(
+                start: FfiConverterInt32.read(from: &buf), 
+                end: FfiConverterInt32.read(from: &buf)
+        )
+    }
+
+    public static func write(_ value: Highlight, into buf: inout [UInt8]) {
+        FfiConverterInt32.write(value.start, into: &buf)
+        FfiConverterInt32.write(value.end, into: &buf)
+    }
+}
+
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public func FfiConverterTypeHighlight_lift(_ buf: RustBuffer) throws -> Highlight {
+    return try FfiConverterTypeHighlight.lift(buf)
+}
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+@Sendable public func FfiConverterTypeHighlight_lower(_ value: Highlight) -> RustBuffer {
+    return FfiConverterTypeHighlight.lower(value)
+}
+
+
 public struct Identity: Equatable, Hashable {
     public var app: String
     public var user: String
@@ -2800,6 +3447,10 @@ public struct InboxEntry: Equatable, Hashable {
     public var draft: String
     public var lastMessage: MessagePreview?
     public var activityMs: Int64
+    /**
+     * The conversation's custom fields.
+     */
+    public var fields: [String: String]
 
     // Default memberwise initializers are never public by default, so we
     // declare one manually.
@@ -2809,7 +3460,10 @@ public struct InboxEntry: Equatable, Hashable {
          */peer: String?, encrypted: Bool, unread: Int32, 
         /**
          * The unread messages that mention the user.
-         */mentions: Int32, markedUnread: Bool, muted: Bool, favourite: Bool, draft: String, lastMessage: MessagePreview?, activityMs: Int64) {
+         */mentions: Int32, markedUnread: Bool, muted: Bool, favourite: Bool, draft: String, lastMessage: MessagePreview?, activityMs: Int64, 
+        /**
+         * The conversation's custom fields.
+         */fields: [String: String] = [:]) {
         self.id = id
         self.kind = kind
         self.title = title
@@ -2824,6 +3478,7 @@ public struct InboxEntry: Equatable, Hashable {
         self.draft = draft
         self.lastMessage = lastMessage
         self.activityMs = activityMs
+        self.fields = fields
     }
 
     
@@ -2855,7 +3510,8 @@ public struct FfiConverterTypeInboxEntry: FfiConverterRustBuffer {
                 favourite: FfiConverterBool.read(from: &buf), 
                 draft: FfiConverterString.read(from: &buf), 
                 lastMessage: FfiConverterOptionTypeMessagePreview.read(from: &buf), 
-                activityMs: FfiConverterInt64.read(from: &buf)
+                activityMs: FfiConverterInt64.read(from: &buf), 
+                fields: FfiConverterDictionaryStringString.read(from: &buf)
         )
     }
 
@@ -2874,6 +3530,7 @@ public struct FfiConverterTypeInboxEntry: FfiConverterRustBuffer {
         FfiConverterString.write(value.draft, into: &buf)
         FfiConverterOptionTypeMessagePreview.write(value.lastMessage, into: &buf)
         FfiConverterInt64.write(value.activityMs, into: &buf)
+        FfiConverterDictionaryStringString.write(value.fields, into: &buf)
     }
 }
 
@@ -3042,6 +3699,63 @@ public func FfiConverterTypeKeyWarning_lift(_ buf: RustBuffer) throws -> KeyWarn
 #endif
 @Sendable public func FfiConverterTypeKeyWarning_lower(_ value: KeyWarning) -> RustBuffer {
     return FfiConverterTypeKeyWarning.lower(value)
+}
+
+
+/**
+ * A file that is uploaded when its message has its turn. It must stay at `path` until then.
+ */
+public struct LocalFile: Equatable, Hashable {
+    public var path: String
+    public var upload: Upload
+
+    // Default memberwise initializers are never public by default, so we
+    // declare one manually.
+    public init(path: String, upload: Upload) {
+        self.path = path
+        self.upload = upload
+    }
+
+    
+
+    
+}
+
+#if compiler(>=6)
+extension LocalFile: Sendable {}
+#endif
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public struct FfiConverterTypeLocalFile: FfiConverterRustBuffer {
+    public static func read(from buf: inout (data: Data, offset: Data.Index)) throws -> LocalFile {
+        return
+            try LocalFile(
+                path: FfiConverterString.read(from: &buf), 
+                upload: FfiConverterTypeUpload.read(from: &buf)
+        )
+    }
+
+    public static func write(_ value: LocalFile, into buf: inout [UInt8]) {
+        FfiConverterString.write(value.path, into: &buf)
+        FfiConverterTypeUpload.write(value.upload, into: &buf)
+    }
+}
+
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public func FfiConverterTypeLocalFile_lift(_ buf: RustBuffer) throws -> LocalFile {
+    return try FfiConverterTypeLocalFile.lift(buf)
+}
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+@Sendable public func FfiConverterTypeLocalFile_lower(_ value: LocalFile) -> RustBuffer {
+    return FfiConverterTypeLocalFile.lower(value)
 }
 
 
@@ -3425,6 +4139,81 @@ public func FfiConverterTypeOwnDevice_lift(_ buf: RustBuffer) throws -> OwnDevic
 
 
 /**
+ * A change in the outbox.
+ */
+public struct PendingChange: Equatable, Hashable {
+    public var conversation: String
+    public var clientId: String
+    public var seq: Int64
+    public var change: MessageChange
+    /**
+     * It is unset while the client keeps trying. A failed change stays until it is cancelled.
+     */
+    public var failure: Failure?
+
+    // Default memberwise initializers are never public by default, so we
+    // declare one manually.
+    public init(conversation: String, clientId: String, seq: Int64, change: MessageChange, 
+        /**
+         * It is unset while the client keeps trying. A failed change stays until it is cancelled.
+         */failure: Failure?) {
+        self.conversation = conversation
+        self.clientId = clientId
+        self.seq = seq
+        self.change = change
+        self.failure = failure
+    }
+
+    
+
+    
+}
+
+#if compiler(>=6)
+extension PendingChange: Sendable {}
+#endif
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public struct FfiConverterTypePendingChange: FfiConverterRustBuffer {
+    public static func read(from buf: inout (data: Data, offset: Data.Index)) throws -> PendingChange {
+        return
+            try PendingChange(
+                conversation: FfiConverterString.read(from: &buf), 
+                clientId: FfiConverterString.read(from: &buf), 
+                seq: FfiConverterInt64.read(from: &buf), 
+                change: FfiConverterTypeMessageChange.read(from: &buf), 
+                failure: FfiConverterOptionTypeFailure.read(from: &buf)
+        )
+    }
+
+    public static func write(_ value: PendingChange, into buf: inout [UInt8]) {
+        FfiConverterString.write(value.conversation, into: &buf)
+        FfiConverterString.write(value.clientId, into: &buf)
+        FfiConverterInt64.write(value.seq, into: &buf)
+        FfiConverterTypeMessageChange.write(value.change, into: &buf)
+        FfiConverterOptionTypeFailure.write(value.failure, into: &buf)
+    }
+}
+
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public func FfiConverterTypePendingChange_lift(_ buf: RustBuffer) throws -> PendingChange {
+    return try FfiConverterTypePendingChange.lift(buf)
+}
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+@Sendable public func FfiConverterTypePendingChange_lower(_ value: PendingChange) -> RustBuffer {
+    return FfiConverterTypePendingChange.lower(value)
+}
+
+
+/**
  * A message in the outbox.
  */
 public struct PendingSend: Equatable, Hashable {
@@ -3439,6 +4228,10 @@ public struct PendingSend: Equatable, Hashable {
      * It is unset while the client keeps trying. A failed send stays until it is cancelled.
      */
     public var failure: Failure?
+    /**
+     * The paths of its local files, until all of them are uploaded.
+     */
+    public var uploads: [String]
 
     // Default memberwise initializers are never public by default, so we
     // declare one manually.
@@ -3448,12 +4241,16 @@ public struct PendingSend: Equatable, Hashable {
          */timeMs: Int64, 
         /**
          * It is unset while the client keeps trying. A failed send stays until it is cancelled.
-         */failure: Failure?) {
+         */failure: Failure?, 
+        /**
+         * The paths of its local files, until all of them are uploaded.
+         */uploads: [String] = []) {
         self.conversation = conversation
         self.clientId = clientId
         self.message = message
         self.timeMs = timeMs
         self.failure = failure
+        self.uploads = uploads
     }
 
     
@@ -3476,7 +4273,8 @@ public struct FfiConverterTypePendingSend: FfiConverterRustBuffer {
                 clientId: FfiConverterString.read(from: &buf), 
                 message: FfiConverterTypeMessage.read(from: &buf), 
                 timeMs: FfiConverterInt64.read(from: &buf), 
-                failure: FfiConverterOptionTypeFailure.read(from: &buf)
+                failure: FfiConverterOptionTypeFailure.read(from: &buf), 
+                uploads: FfiConverterSequenceString.read(from: &buf)
         )
     }
 
@@ -3486,6 +4284,7 @@ public struct FfiConverterTypePendingSend: FfiConverterRustBuffer {
         FfiConverterTypeMessage.write(value.message, into: &buf)
         FfiConverterInt64.write(value.timeMs, into: &buf)
         FfiConverterOptionTypeFailure.write(value.failure, into: &buf)
+        FfiConverterSequenceString.write(value.uploads, into: &buf)
     }
 }
 
@@ -3647,6 +4446,163 @@ public func FfiConverterTypePresence_lift(_ buf: RustBuffer) throws -> Presence 
 }
 
 
+public struct Profile: Equatable, Hashable {
+    public var user: String
+    /**
+     * Empty if the user has set none.
+     */
+    public var name: String
+    /**
+     * A URL, or `avatar:` and a hash for an image that `Users/GetAvatar` returns.
+     */
+    public var picture: String
+    public var fields: [String: String]
+
+    // Default memberwise initializers are never public by default, so we
+    // declare one manually.
+    public init(user: String, 
+        /**
+         * Empty if the user has set none.
+         */name: String, 
+        /**
+         * A URL, or `avatar:` and a hash for an image that `Users/GetAvatar` returns.
+         */picture: String, fields: [String: String]) {
+        self.user = user
+        self.name = name
+        self.picture = picture
+        self.fields = fields
+    }
+
+    
+
+    
+}
+
+#if compiler(>=6)
+extension Profile: Sendable {}
+#endif
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public struct FfiConverterTypeProfile: FfiConverterRustBuffer {
+    public static func read(from buf: inout (data: Data, offset: Data.Index)) throws -> Profile {
+        return
+            try Profile(
+                user: FfiConverterString.read(from: &buf), 
+                name: FfiConverterString.read(from: &buf), 
+                picture: FfiConverterString.read(from: &buf), 
+                fields: FfiConverterDictionaryStringString.read(from: &buf)
+        )
+    }
+
+    public static func write(_ value: Profile, into buf: inout [UInt8]) {
+        FfiConverterString.write(value.user, into: &buf)
+        FfiConverterString.write(value.name, into: &buf)
+        FfiConverterString.write(value.picture, into: &buf)
+        FfiConverterDictionaryStringString.write(value.fields, into: &buf)
+    }
+}
+
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public func FfiConverterTypeProfile_lift(_ buf: RustBuffer) throws -> Profile {
+    return try FfiConverterTypeProfile.lift(buf)
+}
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+@Sendable public func FfiConverterTypeProfile_lower(_ value: Profile) -> RustBuffer {
+    return FfiConverterTypeProfile.lower(value)
+}
+
+
+/**
+ * The message of a push.
+ */
+public struct PushMessage: Equatable, Hashable {
+    public var conversation: String
+    /**
+     * Decrypted, with its last edit.
+     */
+    public var event: Event
+    /**
+     * As in the payload; empty if that has none.
+     */
+    public var senderName: String
+    /**
+     * The same.
+     */
+    public var conversationTitle: String
+
+    // Default memberwise initializers are never public by default, so we
+    // declare one manually.
+    public init(conversation: String, 
+        /**
+         * Decrypted, with its last edit.
+         */event: Event, 
+        /**
+         * As in the payload; empty if that has none.
+         */senderName: String, 
+        /**
+         * The same.
+         */conversationTitle: String) {
+        self.conversation = conversation
+        self.event = event
+        self.senderName = senderName
+        self.conversationTitle = conversationTitle
+    }
+
+    
+
+    
+}
+
+#if compiler(>=6)
+extension PushMessage: Sendable {}
+#endif
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public struct FfiConverterTypePushMessage: FfiConverterRustBuffer {
+    public static func read(from buf: inout (data: Data, offset: Data.Index)) throws -> PushMessage {
+        return
+            try PushMessage(
+                conversation: FfiConverterString.read(from: &buf), 
+                event: FfiConverterTypeEvent.read(from: &buf), 
+                senderName: FfiConverterString.read(from: &buf), 
+                conversationTitle: FfiConverterString.read(from: &buf)
+        )
+    }
+
+    public static func write(_ value: PushMessage, into buf: inout [UInt8]) {
+        FfiConverterString.write(value.conversation, into: &buf)
+        FfiConverterTypeEvent.write(value.event, into: &buf)
+        FfiConverterString.write(value.senderName, into: &buf)
+        FfiConverterString.write(value.conversationTitle, into: &buf)
+    }
+}
+
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public func FfiConverterTypePushMessage_lift(_ buf: RustBuffer) throws -> PushMessage {
+    return try FfiConverterTypePushMessage.lift(buf)
+}
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+@Sendable public func FfiConverterTypePushMessage_lower(_ value: PushMessage) -> RustBuffer {
+    return FfiConverterTypePushMessage.lower(value)
+}
+
+
 public struct Reaction: Equatable, Hashable {
     public var name: String
     public var count: Int32
@@ -3778,6 +4734,74 @@ public func FfiConverterTypeSafetyNumber_lift(_ buf: RustBuffer) throws -> Safet
 #endif
 @Sendable public func FfiConverterTypeSafetyNumber_lower(_ value: SafetyNumber) -> RustBuffer {
     return FfiConverterTypeSafetyNumber.lower(value)
+}
+
+
+public struct SearchHit: Equatable, Hashable {
+    public var conversation: String
+    public var message: MessagePreview
+    public var timeMs: Int64
+    /**
+     * The matches in the message's text.
+     */
+    public var highlights: [Highlight]
+
+    // Default memberwise initializers are never public by default, so we
+    // declare one manually.
+    public init(conversation: String, message: MessagePreview, timeMs: Int64, 
+        /**
+         * The matches in the message's text.
+         */highlights: [Highlight]) {
+        self.conversation = conversation
+        self.message = message
+        self.timeMs = timeMs
+        self.highlights = highlights
+    }
+
+    
+
+    
+}
+
+#if compiler(>=6)
+extension SearchHit: Sendable {}
+#endif
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public struct FfiConverterTypeSearchHit: FfiConverterRustBuffer {
+    public static func read(from buf: inout (data: Data, offset: Data.Index)) throws -> SearchHit {
+        return
+            try SearchHit(
+                conversation: FfiConverterString.read(from: &buf), 
+                message: FfiConverterTypeMessagePreview.read(from: &buf), 
+                timeMs: FfiConverterInt64.read(from: &buf), 
+                highlights: FfiConverterSequenceTypeHighlight.read(from: &buf)
+        )
+    }
+
+    public static func write(_ value: SearchHit, into buf: inout [UInt8]) {
+        FfiConverterString.write(value.conversation, into: &buf)
+        FfiConverterTypeMessagePreview.write(value.message, into: &buf)
+        FfiConverterInt64.write(value.timeMs, into: &buf)
+        FfiConverterSequenceTypeHighlight.write(value.highlights, into: &buf)
+    }
+}
+
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public func FfiConverterTypeSearchHit_lift(_ buf: RustBuffer) throws -> SearchHit {
+    return try FfiConverterTypeSearchHit.lift(buf)
+}
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+@Sendable public func FfiConverterTypeSearchHit_lower(_ value: SearchHit) -> RustBuffer {
+    return FfiConverterTypeSearchHit.lower(value)
 }
 
 
@@ -3959,7 +4983,7 @@ public func FfiConverterTypeTextEntity_lift(_ buf: RustBuffer) throws -> TextEnt
  */
 public struct TimelineState: Equatable, Hashable {
     /**
-     * At most 150, the oldest first, with edits, deletions and reactions applied.
+     * At most 150, the oldest first, with edits, deletions and reactions applied, also the user's queued ones.
      */
     public var events: [Event]
     /**
@@ -3996,7 +5020,7 @@ public struct TimelineState: Equatable, Hashable {
     // declare one manually.
     public init(
         /**
-         * At most 150, the oldest first, with edits, deletions and reactions applied.
+         * At most 150, the oldest first, with edits, deletions and reactions applied, also the user's queued ones.
          */events: [Event], 
         /**
          * The user's sends that are not among the events yet. Show them last.
@@ -5200,6 +6224,181 @@ public func FfiConverterTypeInboxFilter_lift(_ buf: RustBuffer) throws -> InboxF
 
 
 
+public enum LogLevel: Equatable, Hashable {
+    
+    case debug
+    case info
+    case warning
+    case error
+
+
+
+
+
+}
+
+#if compiler(>=6)
+extension LogLevel: Sendable {}
+#endif
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public struct FfiConverterTypeLogLevel: FfiConverterRustBuffer {
+    typealias SwiftType = LogLevel
+
+    public static func read(from buf: inout (data: Data, offset: Data.Index)) throws -> LogLevel {
+        let variant: Int32 = try readInt(&buf)
+        switch variant {
+        
+        case 1: return .debug
+        
+        case 2: return .info
+        
+        case 3: return .warning
+        
+        case 4: return .error
+        
+        default: throw UniffiInternalError.unexpectedEnumCase
+        }
+    }
+
+    public static func write(_ value: LogLevel, into buf: inout [UInt8]) {
+        switch value {
+        
+        
+        case .debug:
+            writeInt(&buf, Int32(1))
+        
+        
+        case .info:
+            writeInt(&buf, Int32(2))
+        
+        
+        case .warning:
+            writeInt(&buf, Int32(3))
+        
+        
+        case .error:
+            writeInt(&buf, Int32(4))
+        
+        }
+    }
+}
+
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public func FfiConverterTypeLogLevel_lift(_ buf: RustBuffer) throws -> LogLevel {
+    return try FfiConverterTypeLogLevel.lift(buf)
+}
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+@Sendable public func FfiConverterTypeLogLevel_lower(_ value: LogLevel) -> RustBuffer {
+    return FfiConverterTypeLogLevel.lower(value)
+}
+
+
+
+/**
+ * A change of an earlier message.
+ */
+
+public enum MessageChange: Equatable, Hashable {
+    
+    /**
+     * Replaces the content, the entities and the fields.
+     */
+    case edit(message: Message
+    )
+    case delete
+    case react(reaction: String
+    )
+    case unreact(reaction: String
+    )
+
+
+
+
+
+}
+
+#if compiler(>=6)
+extension MessageChange: Sendable {}
+#endif
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public struct FfiConverterTypeMessageChange: FfiConverterRustBuffer {
+    typealias SwiftType = MessageChange
+
+    public static func read(from buf: inout (data: Data, offset: Data.Index)) throws -> MessageChange {
+        let variant: Int32 = try readInt(&buf)
+        switch variant {
+        
+        case 1: return .edit(message: try FfiConverterTypeMessage.read(from: &buf)
+        )
+        
+        case 2: return .delete
+        
+        case 3: return .react(reaction: try FfiConverterString.read(from: &buf)
+        )
+        
+        case 4: return .unreact(reaction: try FfiConverterString.read(from: &buf)
+        )
+        
+        default: throw UniffiInternalError.unexpectedEnumCase
+        }
+    }
+
+    public static func write(_ value: MessageChange, into buf: inout [UInt8]) {
+        switch value {
+        
+        
+        case let .edit(message):
+            writeInt(&buf, Int32(1))
+            FfiConverterTypeMessage.write(message, into: &buf)
+            
+        
+        case .delete:
+            writeInt(&buf, Int32(2))
+        
+        
+        case let .react(reaction):
+            writeInt(&buf, Int32(3))
+            FfiConverterString.write(reaction, into: &buf)
+            
+        
+        case let .unreact(reaction):
+            writeInt(&buf, Int32(4))
+            FfiConverterString.write(reaction, into: &buf)
+            
+        }
+    }
+}
+
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public func FfiConverterTypeMessageChange_lift(_ buf: RustBuffer) throws -> MessageChange {
+    return try FfiConverterTypeMessageChange.lift(buf)
+}
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+@Sendable public func FfiConverterTypeMessageChange_lower(_ value: MessageChange) -> RustBuffer {
+    return FfiConverterTypeMessageChange.lower(value)
+}
+
+
+
+
 public enum NativeContent: Equatable, Hashable {
     
     case atPath(path: String
@@ -5719,6 +6918,81 @@ public func FfiConverterTypePushProvider_lift(_ buf: RustBuffer) throws -> PushP
 }
 
 
+
+/**
+ * What a client downloads.
+ */
+
+public enum SyncMode: Equatable, Hashable {
+    
+    /**
+     * Every event of every conversation, from the first one on.
+     */
+    case everything
+    /**
+     * The inbox, new events, and what timelines show. Use it for an app.
+     */
+    case onDemand
+
+
+
+
+
+}
+
+#if compiler(>=6)
+extension SyncMode: Sendable {}
+#endif
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public struct FfiConverterTypeSyncMode: FfiConverterRustBuffer {
+    typealias SwiftType = SyncMode
+
+    public static func read(from buf: inout (data: Data, offset: Data.Index)) throws -> SyncMode {
+        let variant: Int32 = try readInt(&buf)
+        switch variant {
+        
+        case 1: return .everything
+        
+        case 2: return .onDemand
+        
+        default: throw UniffiInternalError.unexpectedEnumCase
+        }
+    }
+
+    public static func write(_ value: SyncMode, into buf: inout [UInt8]) {
+        switch value {
+        
+        
+        case .everything:
+            writeInt(&buf, Int32(1))
+        
+        
+        case .onDemand:
+            writeInt(&buf, Int32(2))
+        
+        }
+    }
+}
+
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+public func FfiConverterTypeSyncMode_lift(_ buf: RustBuffer) throws -> SyncMode {
+    return try FfiConverterTypeSyncMode.lift(buf)
+}
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+@Sendable public func FfiConverterTypeSyncMode_lower(_ value: SyncMode) -> RustBuffer {
+    return FfiConverterTypeSyncMode.lower(value)
+}
+
+
 #if swift(>=5.8)
 @_documentation(visibility: private)
 #endif
@@ -5786,6 +7060,30 @@ fileprivate struct FfiConverterOptionData: FfiConverterRustBuffer {
         switch try readInt(&buf) as Int8 {
         case 0: return nil
         case 1: return try FfiConverterData.read(from: &buf)
+        default: throw UniffiInternalError.unexpectedOptionalTag
+        }
+    }
+}
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+fileprivate struct FfiConverterOptionTypeNativeLogger: FfiConverterRustBuffer {
+    typealias SwiftType = NativeLogger?
+
+    public static func write(_ value: SwiftType, into buf: inout [UInt8]) {
+        guard let value = value else {
+            writeInt(&buf, Int8(0))
+            return
+        }
+        writeInt(&buf, Int8(1))
+        FfiConverterTypeNativeLogger.write(value, into: &buf)
+    }
+
+    public static func read(from buf: inout (data: Data, offset: Data.Index)) throws -> SwiftType {
+        switch try readInt(&buf) as Int8 {
+        case 0: return nil
+        case 1: return try FfiConverterTypeNativeLogger.read(from: &buf)
         default: throw UniffiInternalError.unexpectedOptionalTag
         }
     }
@@ -5882,6 +7180,30 @@ fileprivate struct FfiConverterOptionTypePollResult: FfiConverterRustBuffer {
         switch try readInt(&buf) as Int8 {
         case 0: return nil
         case 1: return try FfiConverterTypePollResult.read(from: &buf)
+        default: throw UniffiInternalError.unexpectedOptionalTag
+        }
+    }
+}
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+fileprivate struct FfiConverterOptionTypePushMessage: FfiConverterRustBuffer {
+    typealias SwiftType = PushMessage?
+
+    public static func write(_ value: SwiftType, into buf: inout [UInt8]) {
+        guard let value = value else {
+            writeInt(&buf, Int8(0))
+            return
+        }
+        writeInt(&buf, Int8(1))
+        FfiConverterTypePushMessage.write(value, into: &buf)
+    }
+
+    public static func read(from buf: inout (data: Data, offset: Data.Index)) throws -> SwiftType {
+        switch try readInt(&buf) as Int8 {
+        case 0: return nil
+        case 1: return try FfiConverterTypePushMessage.read(from: &buf)
         default: throw UniffiInternalError.unexpectedOptionalTag
         }
     }
@@ -6137,6 +7459,56 @@ fileprivate struct FfiConverterSequenceTypeFileInfo: FfiConverterRustBuffer {
 #if swift(>=5.8)
 @_documentation(visibility: private)
 #endif
+fileprivate struct FfiConverterSequenceTypeFoundUser: FfiConverterRustBuffer {
+    typealias SwiftType = [FoundUser]
+
+    public static func write(_ value: [FoundUser], into buf: inout [UInt8]) {
+        let len = Int32(value.count)
+        writeInt(&buf, len)
+        for item in value {
+            FfiConverterTypeFoundUser.write(item, into: &buf)
+        }
+    }
+
+    public static func read(from buf: inout (data: Data, offset: Data.Index)) throws -> [FoundUser] {
+        let len: Int32 = try readInt(&buf)
+        var seq = [FoundUser]()
+        seq.reserveCapacity(Int(len))
+        for _ in 0 ..< len {
+            seq.append(try FfiConverterTypeFoundUser.read(from: &buf))
+        }
+        return seq
+    }
+}
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+fileprivate struct FfiConverterSequenceTypeHighlight: FfiConverterRustBuffer {
+    typealias SwiftType = [Highlight]
+
+    public static func write(_ value: [Highlight], into buf: inout [UInt8]) {
+        let len = Int32(value.count)
+        writeInt(&buf, len)
+        for item in value {
+            FfiConverterTypeHighlight.write(item, into: &buf)
+        }
+    }
+
+    public static func read(from buf: inout (data: Data, offset: Data.Index)) throws -> [Highlight] {
+        let len: Int32 = try readInt(&buf)
+        var seq = [Highlight]()
+        seq.reserveCapacity(Int(len))
+        for _ in 0 ..< len {
+            seq.append(try FfiConverterTypeHighlight.read(from: &buf))
+        }
+        return seq
+    }
+}
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
 fileprivate struct FfiConverterSequenceTypeInboxEntry: FfiConverterRustBuffer {
     typealias SwiftType = [InboxEntry]
 
@@ -6187,6 +7559,31 @@ fileprivate struct FfiConverterSequenceTypeKeyWarning: FfiConverterRustBuffer {
 #if swift(>=5.8)
 @_documentation(visibility: private)
 #endif
+fileprivate struct FfiConverterSequenceTypeLocalFile: FfiConverterRustBuffer {
+    typealias SwiftType = [LocalFile]
+
+    public static func write(_ value: [LocalFile], into buf: inout [UInt8]) {
+        let len = Int32(value.count)
+        writeInt(&buf, len)
+        for item in value {
+            FfiConverterTypeLocalFile.write(item, into: &buf)
+        }
+    }
+
+    public static func read(from buf: inout (data: Data, offset: Data.Index)) throws -> [LocalFile] {
+        let len: Int32 = try readInt(&buf)
+        var seq = [LocalFile]()
+        seq.reserveCapacity(Int(len))
+        for _ in 0 ..< len {
+            seq.append(try FfiConverterTypeLocalFile.read(from: &buf))
+        }
+        return seq
+    }
+}
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
 fileprivate struct FfiConverterSequenceTypeOwnDevice: FfiConverterRustBuffer {
     typealias SwiftType = [OwnDevice]
 
@@ -6204,6 +7601,31 @@ fileprivate struct FfiConverterSequenceTypeOwnDevice: FfiConverterRustBuffer {
         seq.reserveCapacity(Int(len))
         for _ in 0 ..< len {
             seq.append(try FfiConverterTypeOwnDevice.read(from: &buf))
+        }
+        return seq
+    }
+}
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+fileprivate struct FfiConverterSequenceTypePendingChange: FfiConverterRustBuffer {
+    typealias SwiftType = [PendingChange]
+
+    public static func write(_ value: [PendingChange], into buf: inout [UInt8]) {
+        let len = Int32(value.count)
+        writeInt(&buf, len)
+        for item in value {
+            FfiConverterTypePendingChange.write(item, into: &buf)
+        }
+    }
+
+    public static func read(from buf: inout (data: Data, offset: Data.Index)) throws -> [PendingChange] {
+        let len: Int32 = try readInt(&buf)
+        var seq = [PendingChange]()
+        seq.reserveCapacity(Int(len))
+        for _ in 0 ..< len {
+            seq.append(try FfiConverterTypePendingChange.read(from: &buf))
         }
         return seq
     }
@@ -6262,6 +7684,31 @@ fileprivate struct FfiConverterSequenceTypePresence: FfiConverterRustBuffer {
 #if swift(>=5.8)
 @_documentation(visibility: private)
 #endif
+fileprivate struct FfiConverterSequenceTypeProfile: FfiConverterRustBuffer {
+    typealias SwiftType = [Profile]
+
+    public static func write(_ value: [Profile], into buf: inout [UInt8]) {
+        let len = Int32(value.count)
+        writeInt(&buf, len)
+        for item in value {
+            FfiConverterTypeProfile.write(item, into: &buf)
+        }
+    }
+
+    public static func read(from buf: inout (data: Data, offset: Data.Index)) throws -> [Profile] {
+        let len: Int32 = try readInt(&buf)
+        var seq = [Profile]()
+        seq.reserveCapacity(Int(len))
+        for _ in 0 ..< len {
+            seq.append(try FfiConverterTypeProfile.read(from: &buf))
+        }
+        return seq
+    }
+}
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
 fileprivate struct FfiConverterSequenceTypeReaction: FfiConverterRustBuffer {
     typealias SwiftType = [Reaction]
 
@@ -6279,6 +7726,31 @@ fileprivate struct FfiConverterSequenceTypeReaction: FfiConverterRustBuffer {
         seq.reserveCapacity(Int(len))
         for _ in 0 ..< len {
             seq.append(try FfiConverterTypeReaction.read(from: &buf))
+        }
+        return seq
+    }
+}
+
+#if swift(>=5.8)
+@_documentation(visibility: private)
+#endif
+fileprivate struct FfiConverterSequenceTypeSearchHit: FfiConverterRustBuffer {
+    typealias SwiftType = [SearchHit]
+
+    public static func write(_ value: [SearchHit], into buf: inout [UInt8]) {
+        let len = Int32(value.count)
+        writeInt(&buf, len)
+        for item in value {
+            FfiConverterTypeSearchHit.write(item, into: &buf)
+        }
+    }
+
+    public static func read(from buf: inout (data: Data, offset: Data.Index)) throws -> [SearchHit] {
+        let len: Int32 = try readInt(&buf)
+        var seq = [SearchHit]()
+        seq.reserveCapacity(Int(len))
+        for _ in 0 ..< len {
+            seq.append(try FfiConverterTypeSearchHit.read(from: &buf))
         }
         return seq
     }
@@ -6471,6 +7943,31 @@ public func nativeDeleteStore(_ path: String)async throws   {
             errorHandler: FfiConverterTypeNativeError_lift
         )
 }
+/**
+ * Replaces the process's logger.
+ */
+public func nativeSetLogger(_ level: LogLevel, _ logger: NativeLogger?)  {try! rustCall() {
+        uniffiCallStatus in
+    uniffi_stentor_ffi_fn_func_native_set_logger(
+        FfiConverterTypeLogLevel_lower(level),
+        FfiConverterOptionTypeNativeLogger.lower(logger),uniffiCallStatus
+    )
+}
+}
+public func nativeResolvePush(_ options: Options, _ roots: [Data]?, _ tokens: NativeTokenSource, _ payload: String)async throws  -> PushMessage?  {
+    return
+        try  await uniffiRustCallAsync(
+            rustFutureFunc: {
+                uniffi_stentor_ffi_fn_func_native_resolve_push(FfiConverterTypeOptions_lower(options),FfiConverterOptionSequenceData.lower(roots),FfiConverterTypeNativeTokenSource_lower(tokens),FfiConverterString.lower(payload)
+                )
+            },
+            pollFunc: ffi_stentor_ffi_rust_future_poll_rust_buffer,
+            completeFunc: ffi_stentor_ffi_rust_future_complete_rust_buffer,
+            freeFunc: ffi_stentor_ffi_rust_future_free_rust_buffer,
+            liftFunc: FfiConverterOptionTypePushMessage.lift,
+            errorHandler: FfiConverterTypeNativeError_lift
+        )
+}
 
 private enum InitializationResult {
     case ok
@@ -6488,6 +7985,12 @@ private let initializationResult: InitializationResult = {
         return InitializationResult.contractVersionMismatch
     }
     if (uniffi_stentor_ffi_checksum_func_native_delete_store() != 23240) {
+        return InitializationResult.apiChecksumMismatch
+    }
+    if (uniffi_stentor_ffi_checksum_func_native_set_logger() != 51431) {
+        return InitializationResult.apiChecksumMismatch
+    }
+    if (uniffi_stentor_ffi_checksum_func_native_resolve_push() != 54530) {
         return InitializationResult.apiChecksumMismatch
     }
     if (uniffi_stentor_ffi_checksum_method_nativeclient_call() != 18265) {
@@ -6613,6 +8116,15 @@ private let initializationResult: InitializationResult = {
     if (uniffi_stentor_ffi_checksum_method_nativeclient_unreact() != 57591) {
         return InitializationResult.apiChecksumMismatch
     }
+    if (uniffi_stentor_ffi_checksum_method_nativeclient_pause() != 7532) {
+        return InitializationResult.apiChecksumMismatch
+    }
+    if (uniffi_stentor_ffi_checksum_method_nativeclient_resume() != 44454) {
+        return InitializationResult.apiChecksumMismatch
+    }
+    if (uniffi_stentor_ffi_checksum_method_nativeclient_profiles() != 41018) {
+        return InitializationResult.apiChecksumMismatch
+    }
     if (uniffi_stentor_ffi_checksum_method_nativeclient_register_push() != 35565) {
         return InitializationResult.apiChecksumMismatch
     }
@@ -6622,7 +8134,28 @@ private let initializationResult: InitializationResult = {
     if (uniffi_stentor_ffi_checksum_method_nativeclient_unregister_push() != 12504) {
         return InitializationResult.apiChecksumMismatch
     }
+    if (uniffi_stentor_ffi_checksum_method_nativeclient_update_profile() != 60679) {
+        return InitializationResult.apiChecksumMismatch
+    }
     if (uniffi_stentor_ffi_checksum_method_nativeclient_watch_presence() != 16724) {
+        return InitializationResult.apiChecksumMismatch
+    }
+    if (uniffi_stentor_ffi_checksum_method_nativeclient_resolve_push() != 55459) {
+        return InitializationResult.apiChecksumMismatch
+    }
+    if (uniffi_stentor_ffi_checksum_method_nativeclient_enqueue_change() != 47328) {
+        return InitializationResult.apiChecksumMismatch
+    }
+    if (uniffi_stentor_ffi_checksum_method_nativeclient_enqueue_with_files() != 61588) {
+        return InitializationResult.apiChecksumMismatch
+    }
+    if (uniffi_stentor_ffi_checksum_method_nativeclient_pending_changes() != 13343) {
+        return InitializationResult.apiChecksumMismatch
+    }
+    if (uniffi_stentor_ffi_checksum_method_nativeclient_search() != 6438) {
+        return InitializationResult.apiChecksumMismatch
+    }
+    if (uniffi_stentor_ffi_checksum_method_nativeclient_search_users() != 50755) {
         return InitializationResult.apiChecksumMismatch
     }
     if (uniffi_stentor_ffi_checksum_method_nativeclient_applaud() != 11718) {
@@ -6631,7 +8164,7 @@ private let initializationResult: InitializationResult = {
     if (uniffi_stentor_ffi_checksum_method_nativeclient_live_room() != 837) {
         return InitializationResult.apiChecksumMismatch
     }
-    if (uniffi_stentor_ffi_checksum_method_nativeclient_timeline() != 6160) {
+    if (uniffi_stentor_ffi_checksum_method_nativeclient_timeline() != 43120) {
         return InitializationResult.apiChecksumMismatch
     }
     if (uniffi_stentor_ffi_checksum_method_nativetokenreply_fail() != 44077) {
@@ -6641,6 +8174,9 @@ private let initializationResult: InitializationResult = {
         return InitializationResult.apiChecksumMismatch
     }
     if (uniffi_stentor_ffi_checksum_method_nativetokensource_request() != 60553) {
+        return InitializationResult.apiChecksumMismatch
+    }
+    if (uniffi_stentor_ffi_checksum_method_nativelogger_log() != 13268) {
         return InitializationResult.apiChecksumMismatch
     }
     if (uniffi_stentor_ffi_checksum_method_nativestream_cancel() != 50974) {
@@ -6661,10 +8197,11 @@ private let initializationResult: InitializationResult = {
     if (uniffi_stentor_ffi_checksum_method_nativetimeline_stop() != 42096) {
         return InitializationResult.apiChecksumMismatch
     }
-    if (uniffi_stentor_ffi_checksum_constructor_nativeclient_start() != 23470) {
+    if (uniffi_stentor_ffi_checksum_constructor_nativeclient_start() != 12564) {
         return InitializationResult.apiChecksumMismatch
     }
 
+    uniffiCallbackInitNativeLogger()
     uniffiCallbackInitNativeTokenSource()
     return InitializationResult.ok
 }()

@@ -14,15 +14,43 @@ private final class Tokens: NativeTokenSource {
   }
 }
 
+private final class Logger: NativeLogger {
+  let logger: @Sendable (LogLevel, String) -> Void
+
+  init(_ logger: @escaping @Sendable (LogLevel, String) -> Void) {
+    self.logger = logger
+  }
+
+  func log(_ level: LogLevel, _ line: String) {
+    logger(level, line)
+  }
+}
+
 /// A device's session and store. Any task can call it, and every failure is a `StentorError`.
 public final class StentorClient: Sendable {
   private let native: NativeClient
 
   /// Opens the store and connects in the background, so it needs no network.
   ///
-  /// `token` is called before each connection and each file transfer. If it throws, the client tries again.
-  public init(_ options: Options, token: @escaping @Sendable () async throws -> String) async throws {
-    native = try await cancellable { try await NativeClient.start(options, nil, Tokens(token)) }
+  /// `token` is called before each connection, each file transfer and each expiry. If it throws, the client tries
+  /// again.
+  public init(
+    _ options: Options, sync: SyncMode = .everything, token: @escaping @Sendable () async throws -> String
+  ) async throws {
+    native = try await cancellable { try await NativeClient.start(options, nil, Tokens(token), sync) }
+  }
+
+  /// Reads and decrypts the message of a push while the app is paused or not running, as in a notification service
+  /// extension. `payload` is the JSON of `userInfo`. Returns nil if the push has no message, or that was deleted.
+  public static func resolvePush(
+    _ payload: String, options: Options, token: @escaping @Sendable () async throws -> String
+  ) async throws -> PushMessage? {
+    try await cancellable { try await nativeResolvePush(options, nil, Tokens(token), payload) }
+  }
+
+  /// Passes the library's log from `level` up to `logger`, on a thread of the library. Nil ends that.
+  public static func setLogger(level: LogLevel = .info, _ logger: (@Sendable (LogLevel, String) -> Void)?) {
+    nativeSetLogger(level, logger.map { Logger($0) })
   }
 
   /// Overwrites and deletes a store that no client has open, as after `TOKEN_REVOKED`.
@@ -65,8 +93,10 @@ public final class StentorClient: Sendable {
   }
 
   /// Opens a conversation for a screen, or only the replies to the event `thread`.
-  public func timeline(_ conversation: String, thread: Int64? = nil) throws -> Timeline {
-    Timeline(try typed { try native.timeline(conversation, thread) })
+  public func timeline(
+    _ conversation: String, thread: Int64? = nil, withoutThreadReplies: Bool = false
+  ) throws -> Timeline {
+    Timeline(try typed { try native.timeline(conversation, thread, withoutThreadReplies) })
   }
 
   /// Opens a live room for a screen, without joining it. `send` comments there.
@@ -95,9 +125,17 @@ public final class StentorClient: Sendable {
   }
 
   /// Returns the message's client id when it is on disk. It then arrives once and in order, also after a restart.
+  ///
+  /// Local `files` are uploaded when the message has its turn. Keep them until then.
   @discardableResult
-  public func enqueue(_ message: Message, to conversation: String) async throws -> String {
-    try await cancellable { try await self.native.enqueue(conversation, message) }
+  public func enqueue(_ message: Message, files: [LocalFile] = [], to conversation: String) async throws -> String {
+    try await cancellable { try await self.native.enqueueWithFiles(conversation, message, files) }
+  }
+
+  /// Queues an edit, a deletion or a reaction behind the earlier sends. Timelines show it at once.
+  @discardableResult
+  public func enqueue(_ change: MessageChange, of seq: Int64, in conversation: String) async throws -> String {
+    try await cancellable { try await self.native.enqueueChange(conversation, seq, change) }
   }
 
   /// Like `enqueue`, and waits for the server, without a timeout. Cancelling the wait does not take the send back.
@@ -118,7 +156,12 @@ public final class StentorClient: Sendable {
     try await cancellable { try await self.native.pendingSends() }
   }
 
-  /// Removes a send that has failed or has not started, and returns whether it did.
+  /// The queued edits, deletions and reactions, with those that have failed.
+  public func pendingChanges() async throws -> [PendingChange] {
+    try await cancellable { try await self.native.pendingChanges() }
+  }
+
+  /// Removes a send or a change that has failed or has not started, and returns whether it did.
   @discardableResult
   public func cancelSend(clientId: String) async throws -> Bool {
     try await cancellable { try await self.native.cancelSend(clientId) }
@@ -162,6 +205,28 @@ public final class StentorClient: Sendable {
   /// Stores an unsent text for all of the user's devices. An empty one removes the draft.
   public func setDraft(_ text: String, in conversation: String) async throws {
     try await cancellable { try await self.native.setDraft(conversation, text) }
+  }
+
+  /// The profiles of users, in their order. Offline, they come from the store.
+  public func profiles(of users: [String]) async throws -> [Profile] {
+    try await cancellable { try await self.native.profiles(users) }
+  }
+
+  /// Changes the given parts of the user's profile. An empty string removes a value.
+  public func updateProfile(name: String? = nil, picture: String? = nil, fields: [String: String] = [:]) async throws {
+    try await cancellable { try await self.native.updateProfile(name, picture, fields) }
+  }
+
+  /// Finds a page of users by name or id. `after` is the `next` of the previous page.
+  public func searchUsers(_ query: String, after: String? = nil) async throws -> FoundUsers {
+    try await cancellable { try await self.native.searchUsers(query, after) }
+  }
+
+  /// Finds a page of messages, in one conversation or in all. `after` is the `next` of the previous page.
+  public func search(
+    _ query: String, in conversation: String? = nil, after: String? = nil
+  ) async throws -> FoundMessages {
+    try await cancellable { try await self.native.search(query, conversation, after) }
   }
 
   /// Selects whose presence `changes` reports. It replaces the last selection, and survives reconnects.
@@ -238,15 +303,30 @@ public final class StentorClient: Sendable {
     try await cancellable { try await self.native.unregisterPush() }
   }
 
+  /// Reads and decrypts the message of a push. Returns nil if it has none, or that was deleted.
+  public func resolvePush(_ payload: String) async throws -> PushMessage? {
+    try await cancellable { try await self.native.resolvePush(payload) }
+  }
+
   /// Calls any unary method, such as `Conversations/Show`, with the API's JSON. Its offsets count UTF-8 bytes.
   @discardableResult
   public func call(_ method: String, json: String = "{}") async throws -> String {
     try await cancellable { try await self.native.call(method, json) }
   }
 
-  /// In the foreground, the client finds a dead connection sooner, and the user is not shown as away.
+  /// A user whose devices are all in the background is shown as away.
   public func setForeground(_ isForeground: Bool) {
     native.setForeground(isForeground)
+  }
+
+  /// Disconnects and releases the store. Sequences and timelines wait for `resume`, and calls throw `PAUSED`.
+  public func pause() async {
+    try? await native.pause()
+  }
+
+  /// Ends a pause. It waits up to 20 s while an extension has the store open.
+  public func resume() async throws {
+    do { try await native.resume() } catch { throw StentorError(error) }
   }
 
   /// Connects anew at once. Call it when the network changes.

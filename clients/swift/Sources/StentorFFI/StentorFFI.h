@@ -250,6 +250,13 @@ typedef void (*UniffiCallbackInterfaceNativeTokenSourceMethod0)(uint64_t, uint64
     );
 
 #endif
+#ifndef UNIFFI_FFIDEF_CALLBACK_INTERFACE_NATIVE_LOGGER_METHOD0
+#define UNIFFI_FFIDEF_CALLBACK_INTERFACE_NATIVE_LOGGER_METHOD0
+typedef void (*UniffiCallbackInterfaceNativeLoggerMethod0)(uint64_t, RustBuffer, RustBuffer, void* _Nonnull, 
+        RustCallStatus *_Nonnull uniffiCallStatus
+    );
+
+#endif
 #ifndef UNIFFI_FFIDEF_V_TABLE_CALLBACK_INTERFACE_NATIVE_TOKEN_SOURCE
 #define UNIFFI_FFIDEF_V_TABLE_CALLBACK_INTERFACE_NATIVE_TOKEN_SOURCE
 typedef struct UniffiVTableCallbackInterfaceNativeTokenSource {
@@ -257,6 +264,15 @@ typedef struct UniffiVTableCallbackInterfaceNativeTokenSource {
     UniffiCallbackInterfaceClone _Nonnull uniffiClone;
     UniffiCallbackInterfaceNativeTokenSourceMethod0 _Nonnull request;
 } UniffiVTableCallbackInterfaceNativeTokenSource;
+
+#endif
+#ifndef UNIFFI_FFIDEF_V_TABLE_CALLBACK_INTERFACE_NATIVE_LOGGER
+#define UNIFFI_FFIDEF_V_TABLE_CALLBACK_INTERFACE_NATIVE_LOGGER
+typedef struct UniffiVTableCallbackInterfaceNativeLogger {
+    UniffiCallbackInterfaceFree _Nonnull uniffiFree;
+    UniffiCallbackInterfaceClone _Nonnull uniffiClone;
+    UniffiCallbackInterfaceNativeLoggerMethod0 _Nonnull log;
+} UniffiVTableCallbackInterfaceNativeLogger;
 
 #endif
 #ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_CLONE_NATIVECLIENT
@@ -271,7 +287,7 @@ void uniffi_stentor_ffi_fn_free_nativeclient(uint64_t handle, RustCallStatus *_N
 #endif
 #ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_CONSTRUCTOR_NATIVECLIENT_START
 #define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_CONSTRUCTOR_NATIVECLIENT_START
-uint64_t uniffi_stentor_ffi_fn_constructor_nativeclient_start(RustBuffer options, RustBuffer roots, uint64_t tokens
+uint64_t uniffi_stentor_ffi_fn_constructor_nativeclient_start(RustBuffer options, RustBuffer roots, uint64_t tokens, RustBuffer mode
 );
 #endif
 #ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_CALL
@@ -479,6 +495,21 @@ void uniffi_stentor_ffi_fn_method_nativeclient_typing(uint64_t ptr, RustBuffer c
 uint64_t uniffi_stentor_ffi_fn_method_nativeclient_unreact(uint64_t ptr, RustBuffer conversation, int64_t seq, RustBuffer reaction
 );
 #endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_PAUSE
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_PAUSE
+uint64_t uniffi_stentor_ffi_fn_method_nativeclient_pause(uint64_t ptr
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_RESUME
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_RESUME
+uint64_t uniffi_stentor_ffi_fn_method_nativeclient_resume(uint64_t ptr
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_PROFILES
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_PROFILES
+uint64_t uniffi_stentor_ffi_fn_method_nativeclient_profiles(uint64_t ptr, RustBuffer users
+);
+#endif
 #ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_REGISTER_PUSH
 #define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_REGISTER_PUSH
 uint64_t uniffi_stentor_ffi_fn_method_nativeclient_register_push(uint64_t ptr, RustBuffer provider, RustBuffer token, RustBuffer voip_token, RustBuffer time_zone, RustBuffer language, RustBuffer credentials, int8_t data_only
@@ -494,9 +525,44 @@ uint64_t uniffi_stentor_ffi_fn_method_nativeclient_set_presence(uint64_t ptr, Ru
 uint64_t uniffi_stentor_ffi_fn_method_nativeclient_unregister_push(uint64_t ptr
 );
 #endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_UPDATE_PROFILE
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_UPDATE_PROFILE
+uint64_t uniffi_stentor_ffi_fn_method_nativeclient_update_profile(uint64_t ptr, RustBuffer name, RustBuffer picture, RustBuffer fields
+);
+#endif
 #ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_WATCH_PRESENCE
 #define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_WATCH_PRESENCE
 uint64_t uniffi_stentor_ffi_fn_method_nativeclient_watch_presence(uint64_t ptr, RustBuffer conversations, RustBuffer users
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_RESOLVE_PUSH
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_RESOLVE_PUSH
+uint64_t uniffi_stentor_ffi_fn_method_nativeclient_resolve_push(uint64_t ptr, RustBuffer payload
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_ENQUEUE_CHANGE
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_ENQUEUE_CHANGE
+uint64_t uniffi_stentor_ffi_fn_method_nativeclient_enqueue_change(uint64_t ptr, RustBuffer conversation, int64_t seq, RustBuffer change
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_ENQUEUE_WITH_FILES
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_ENQUEUE_WITH_FILES
+uint64_t uniffi_stentor_ffi_fn_method_nativeclient_enqueue_with_files(uint64_t ptr, RustBuffer conversation, RustBuffer message, RustBuffer files
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_PENDING_CHANGES
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_PENDING_CHANGES
+uint64_t uniffi_stentor_ffi_fn_method_nativeclient_pending_changes(uint64_t ptr
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_SEARCH
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_SEARCH
+uint64_t uniffi_stentor_ffi_fn_method_nativeclient_search(uint64_t ptr, RustBuffer query, RustBuffer conversation, RustBuffer after
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_SEARCH_USERS
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_SEARCH_USERS
+uint64_t uniffi_stentor_ffi_fn_method_nativeclient_search_users(uint64_t ptr, RustBuffer query, RustBuffer after
 );
 #endif
 #ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_APPLAUD
@@ -511,7 +577,7 @@ uint64_t uniffi_stentor_ffi_fn_method_nativeclient_live_room(uint64_t ptr, RustB
 #endif
 #ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_TIMELINE
 #define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVECLIENT_TIMELINE
-uint64_t uniffi_stentor_ffi_fn_method_nativeclient_timeline(uint64_t ptr, RustBuffer conversation, RustBuffer thread, RustCallStatus *_Nonnull out_status
+uint64_t uniffi_stentor_ffi_fn_method_nativeclient_timeline(uint64_t ptr, RustBuffer conversation, RustBuffer thread, int8_t without_thread_replies, RustCallStatus *_Nonnull out_status
 );
 #endif
 #ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_CLONE_NATIVETOKENREPLY
@@ -552,6 +618,26 @@ void uniffi_stentor_ffi_fn_init_callback_vtable_nativetokensource(const UniffiVT
 #ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVETOKENSOURCE_REQUEST
 #define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVETOKENSOURCE_REQUEST
 void uniffi_stentor_ffi_fn_method_nativetokensource_request(uint64_t ptr, uint64_t reply, RustCallStatus *_Nonnull out_status
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_CLONE_NATIVELOGGER
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_CLONE_NATIVELOGGER
+uint64_t uniffi_stentor_ffi_fn_clone_nativelogger(uint64_t handle, RustCallStatus *_Nonnull out_status
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_FREE_NATIVELOGGER
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_FREE_NATIVELOGGER
+void uniffi_stentor_ffi_fn_free_nativelogger(uint64_t handle, RustCallStatus *_Nonnull out_status
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_INIT_CALLBACK_VTABLE_NATIVELOGGER
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_INIT_CALLBACK_VTABLE_NATIVELOGGER
+void uniffi_stentor_ffi_fn_init_callback_vtable_nativelogger(const UniffiVTableCallbackInterfaceNativeLogger* _Nonnull vtable
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVELOGGER_LOG
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_METHOD_NATIVELOGGER_LOG
+void uniffi_stentor_ffi_fn_method_nativelogger_log(uint64_t ptr, RustBuffer level, RustBuffer line, RustCallStatus *_Nonnull out_status
 );
 #endif
 #ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_CLONE_NATIVESTREAM
@@ -607,6 +693,16 @@ void uniffi_stentor_ffi_fn_method_nativetimeline_stop(uint64_t ptr, RustCallStat
 #ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_FUNC_NATIVE_DELETE_STORE
 #define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_FUNC_NATIVE_DELETE_STORE
 uint64_t uniffi_stentor_ffi_fn_func_native_delete_store(RustBuffer path
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_FUNC_NATIVE_SET_LOGGER
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_FUNC_NATIVE_SET_LOGGER
+void uniffi_stentor_ffi_fn_func_native_set_logger(RustBuffer level, RustBuffer logger, RustCallStatus *_Nonnull out_status
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_FUNC_NATIVE_RESOLVE_PUSH
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_FN_FUNC_NATIVE_RESOLVE_PUSH
+uint64_t uniffi_stentor_ffi_fn_func_native_resolve_push(RustBuffer options, RustBuffer roots, uint64_t tokens, RustBuffer payload
 );
 #endif
 #ifndef UNIFFI_FFIDEF_FFI_STENTOR_FFI_RUSTBUFFER_ALLOC
@@ -875,6 +971,18 @@ uint16_t uniffi_stentor_ffi_checksum_func_native_delete_store(void
     
 );
 #endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_FUNC_NATIVE_SET_LOGGER
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_FUNC_NATIVE_SET_LOGGER
+uint16_t uniffi_stentor_ffi_checksum_func_native_set_logger(void
+    
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_FUNC_NATIVE_RESOLVE_PUSH
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_FUNC_NATIVE_RESOLVE_PUSH
+uint16_t uniffi_stentor_ffi_checksum_func_native_resolve_push(void
+    
+);
+#endif
 #ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_CALL
 #define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_CALL
 uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_call(void
@@ -1121,6 +1229,24 @@ uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_unreact(void
     
 );
 #endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_PAUSE
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_PAUSE
+uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_pause(void
+    
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_RESUME
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_RESUME
+uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_resume(void
+    
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_PROFILES
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_PROFILES
+uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_profiles(void
+    
+);
+#endif
 #ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_REGISTER_PUSH
 #define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_REGISTER_PUSH
 uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_register_push(void
@@ -1139,9 +1265,51 @@ uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_unregister_push(void
     
 );
 #endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_UPDATE_PROFILE
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_UPDATE_PROFILE
+uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_update_profile(void
+    
+);
+#endif
 #ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_WATCH_PRESENCE
 #define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_WATCH_PRESENCE
 uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_watch_presence(void
+    
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_RESOLVE_PUSH
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_RESOLVE_PUSH
+uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_resolve_push(void
+    
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_ENQUEUE_CHANGE
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_ENQUEUE_CHANGE
+uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_enqueue_change(void
+    
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_ENQUEUE_WITH_FILES
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_ENQUEUE_WITH_FILES
+uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_enqueue_with_files(void
+    
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_PENDING_CHANGES
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_PENDING_CHANGES
+uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_pending_changes(void
+    
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_SEARCH
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_SEARCH
+uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_search(void
+    
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_SEARCH_USERS
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVECLIENT_SEARCH_USERS
+uint16_t uniffi_stentor_ffi_checksum_method_nativeclient_search_users(void
     
 );
 #endif
@@ -1178,6 +1346,12 @@ uint16_t uniffi_stentor_ffi_checksum_method_nativetokenreply_succeed(void
 #ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVETOKENSOURCE_REQUEST
 #define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVETOKENSOURCE_REQUEST
 uint16_t uniffi_stentor_ffi_checksum_method_nativetokensource_request(void
+    
+);
+#endif
+#ifndef UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVELOGGER_LOG
+#define UNIFFI_FFIDEF_UNIFFI_STENTOR_FFI_CHECKSUM_METHOD_NATIVELOGGER_LOG
+uint16_t uniffi_stentor_ffi_checksum_method_nativelogger_log(void
     
 );
 #endif

@@ -111,9 +111,30 @@ func refusalAfterCancellation() async throws {
   await client.close()
 }
 
+func pause(_ carol: StentorClient, _ dave: StentorClient) async throws {
+  let chat = try await carol.createGroup(with: ["dave"], encrypted: true)
+  let seq = try await carol.send(Message(text: "awake"), to: chat).seq
+  let timeline = try dave.timeline(chat)
+  try await timeline.states.until { $0.events.last?.text == "awake" }
+  await dave.pause()
+  await refused("PAUSED") { _ = try await dave.profiles(of: ["carol"]) }
+  let sent = try await carol.send(Message(text: "asleep"), to: chat)
+  let payload = #"{"aps":{},"stentor":{"conversation":"\#(chat)","seq":\#(sent.seq)}}"#
+  let push = try await StentorClient.resolvePush(payload, options: options("dave")) { env("TOKEN_dave") }
+  same(push?.event.text, "asleep")
+  let (lines, logged) = AsyncStream.makeStream(of: String.self)
+  StentorClient.setLogger { logged.yield($1) }
+  try await dave.resume()
+  _ = await lines.first { $0.hasPrefix("connected") }
+  StentorClient.setLogger(nil)
+  try await carol.enqueue(.edit(message: Message(text: "edited")), of: seq, in: chat)
+  try await timeline.states.until { $0.events.suffix(2).map(\.text) == ["edited", "asleep"] }
+}
+
 func run() async throws {
   let (carol, dave) = (try await open("carol"), try await open("dave"))
   let chat = try await exchange(carol, dave)
+  try await pause(carol, dave)
   try await misuse(carol, chat)
   try await refusalAfterCancellation()
   try await offline(chat)

@@ -66,6 +66,8 @@ fun main(arguments: Array<String>): Unit = runBlocking {
         "daily" -> daily()
         "misuse" -> misuse()
         "encrypted" -> encrypted()
+        "app" -> app()
+        "battery" -> battery()
         "online" -> online()
         "offline" -> offline()
         "drain" -> drain()

@@ -49,6 +49,10 @@ internal class Tokens(private val scope: CoroutineScope, private val token: susp
     }
 }
 
+internal class Logger(private val logger: (LogLevel, String) -> Unit) : NativeLogger {
+    override fun log(level: LogLevel, line: String) = logger(level, line)
+}
+
 /** The authorities of the JVM's trust store, or those of Android. */
 internal fun platformRoots(): List<ByteArray> {
     val factory = TrustManagerFactory.getInstance(TrustManagerFactory.getDefaultAlgorithm())

@@ -25,15 +25,16 @@ class StentorClient private constructor(private val native: NativeClient, privat
         /**
          * Opens the store and connects in the background, so it needs no network.
          *
-         * [token] is called before each connection and each file transfer. If it throws, the client tries again.
+         * [token] is called before each connection, each file transfer and each expiry. If it throws, the client tries
+         * again.
          */
-        suspend fun open(options: Options, token: suspend () -> String): StentorClient {
+        suspend fun open(options: Options, sync: SyncMode, token: suspend () -> String): StentorClient {
             val scope = CoroutineScope(SupervisorJob() + Dispatchers.IO)
             var client: StentorClient? = null
             try {
                 return withContext(NonCancellable + Dispatchers.IO) {
                     val roots = if (options.authority == null) platformRoots() else null
-                    val native = await { NativeClient.start(options, roots, Tokens(scope, token)) }
+                    val native = await { NativeClient.start(options, roots, Tokens(scope, token), sync) }
                     StentorClient(native, scope).also { client = it }
                 }
             } catch (cancelled: CancellationException) {
@@ -42,6 +43,29 @@ class StentorClient private constructor(private val native: NativeClient, privat
                 throw cancelled
             }
         }
+
+        /** The same with [SyncMode.EVERYTHING]. */
+        suspend fun open(options: Options, token: suspend () -> String): StentorClient =
+            open(options, SyncMode.EVERYTHING, token)
+
+        /**
+         * Reads and decrypts the message of a push while no client has the store open. [payload] is `data["stentor"]`.
+         * Returns null if the push has no message, or that was deleted.
+         */
+        suspend fun resolvePush(options: Options, payload: String, token: suspend () -> String): PushMessage? =
+            withContext(Dispatchers.IO) {
+                val scope = CoroutineScope(SupervisorJob() + Dispatchers.IO)
+                try {
+                    val roots = if (options.authority == null) platformRoots() else null
+                    await { nativeResolvePush(options, roots, Tokens(scope, token), payload) }
+                } finally {
+                    scope.cancel()
+                }
+            }
+
+        /** Passes the library's log from [level] up to [logger], on a thread of the library. Null ends that. */
+        fun setLogger(level: LogLevel = LogLevel.INFO, logger: ((LogLevel, String) -> Unit)?): Unit =
+            typed { nativeSetLogger(level, logger?.let(::Logger)) }
 
         /** Overwrites and deletes a store that no client has open, as after `TOKEN_REVOKED`. */
         suspend fun deleteStore(path: String): Unit = await { nativeDeleteStore(path) }
@@ -71,7 +95,11 @@ class StentorClient private constructor(private val native: NativeClient, privat
 
     /** Opens a conversation for a screen, or only the replies to the event [thread]. Close it with the screen. */
     fun timeline(conversation: String, thread: Long? = null): Timeline =
-        Timeline(typed { native.timeline(conversation, thread) })
+        Timeline(typed { native.timeline(conversation, thread, false) })
+
+    /** Opens a conversation, and can leave out the replies that stay in their thread. */
+    fun timeline(conversation: String, withoutThreadReplies: Boolean): Timeline =
+        Timeline(typed { native.timeline(conversation, null, withoutThreadReplies) })
 
     /** Opens a live room for a screen, without joining it. [send] comments there. Close it with the screen. */
     suspend fun liveRoom(conversation: String): Timeline = Timeline(await { native.liveRoom(conversation) })
@@ -94,6 +122,16 @@ class StentorClient private constructor(private val native: NativeClient, privat
     suspend fun enqueue(conversation: String, message: Message): String =
         await { native.enqueue(conversation, message.wellFormed()) }
 
+    /** The same with local [files], which are uploaded when the message has its turn. Keep them until then. */
+    suspend fun enqueue(conversation: String, message: Message, files: List<LocalFile>): String =
+        await { native.enqueueWithFiles(conversation, message.wellFormed(), files) }
+
+    /** Queues an edit, a deletion or a reaction behind the earlier sends. Timelines show it at once. */
+    suspend fun enqueue(conversation: String, seq: Long, change: MessageChange): String {
+        val checked = if (change is MessageChange.Edit) MessageChange.Edit(change.message.wellFormed()) else change
+        return await { native.enqueueChange(conversation, seq, checked) }
+    }
+
     /** Like [enqueue], and waits for the server, without a timeout. Cancelling the wait does not take the send back. */
     suspend fun send(conversation: String, message: Message): Sent =
         await { native.send(conversation, message.wellFormed()) }
@@ -101,7 +139,10 @@ class StentorClient private constructor(private val native: NativeClient, privat
     /** The outbox, with the sends of earlier runs and those that have failed. */
     suspend fun pendingSends(): List<PendingSend> = await { native.pendingSends() }
 
-    /** Removes a send that has failed or has not started, and returns whether it did. */
+    /** The queued edits, deletions and reactions, with those that have failed. */
+    suspend fun pendingChanges(): List<PendingChange> = await { native.pendingChanges() }
+
+    /** Removes a send or a change that has failed or has not started, and returns whether it did. */
     suspend fun cancelSend(clientId: String): Boolean = await { native.cancelSend(clientId) }
 
     /** Waits until all sends so far have a result. */
@@ -131,6 +172,22 @@ class StentorClient private constructor(private val native: NativeClient, privat
     /** Stores an unsent text for all of the user's devices. An empty one removes the draft. */
     suspend fun setDraft(conversation: String, text: String): Unit =
         await { native.setDraft(conversation, text.wellFormed()) }
+
+    /** The profiles of users, in their order. Offline, they come from the store. */
+    suspend fun profiles(users: List<String>): List<Profile> = await { native.profiles(users) }
+
+    /** Changes the given parts of the user's profile. An empty string removes a value. */
+    suspend fun updateProfile(name: String? = null, picture: String? = null, fields: Map<String, String> = emptyMap()) {
+        await { native.updateProfile(name?.wellFormed(), picture, fields) }
+    }
+
+    /** Finds a page of users by name or id. [after] is the `next` of the previous page. */
+    suspend fun searchUsers(query: String, after: String? = null): FoundUsers =
+        await { native.searchUsers(query.wellFormed(), after) }
+
+    /** Finds a page of messages, in one conversation or in all. [after] is the `next` of the previous page. */
+    suspend fun search(query: String, conversation: String? = null, after: String? = null): FoundMessages =
+        await { native.search(query.wellFormed(), conversation, after) }
 
     /** Selects whose presence [changes] reports. It replaces the last selection, and survives reconnects. */
     suspend fun watchPresence(conversations: List<String>, users: List<String> = emptyList()): Unit =
@@ -193,11 +250,20 @@ class StentorClient private constructor(private val native: NativeClient, privat
     /** Removes this device's push token. */
     suspend fun unregisterPush(): Unit = await { native.unregisterPush() }
 
+    /** Reads and decrypts the message of a push. Returns null if it has none, or that was deleted. */
+    suspend fun resolvePush(payload: String): PushMessage? = await { native.resolvePush(payload) }
+
     /** Calls any unary method, such as `Conversations/Show`, with the API's JSON. Its offsets count UTF-8 bytes. */
     suspend fun call(method: String, json: String = "{}"): String = await { native.call(method, json) }
 
-    /** In the foreground, the client finds a dead connection sooner, and the user is not shown as away. */
+    /** A user whose devices are all in the background is shown as away. */
     fun setForeground(isForeground: Boolean): Unit = typed { native.setForeground(isForeground) }
+
+    /** Disconnects and releases the store. Flows and timelines wait for [resume], and calls throw `PAUSED`. */
+    suspend fun pause(): Unit = withContext(NonCancellable) { await { native.pause() } }
+
+    /** Ends a pause. It waits up to 20 s while another process has the store open. */
+    suspend fun resume(): Unit = await { native.resume() }
 
     /** Connects anew at once. Call it when the network changes. */
     fun reconnect(): Unit = typed { native.reconnect() }
