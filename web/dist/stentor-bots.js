@@ -1,720 +1,697 @@
 /*! Stentor (Apache-2.0), with Protobuf-ES (Apache-2.0 and BSD-3-Clause; Buf Technologies, Google). */
-import{L as e,N as t,file_stentor_v1_client as n,file_stentor_v1_event as r,z as i}from"./stentor.js";var a=e(btoa(`
-stentor/v1/api.proto
-stentor.v1"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"²
-File\b
-id(	
-
-name(	
-\fcontent_type(	
-
-size( 
-kind(2.stentor.v1.FileKind\v
-width(\r\f
-height\x07(\r
-\vduration_ms\b(
-\bwaveform	(\f
-	thumbhash
-(\f
-\rhas_thumbnail\v(\b\f
-sender\f(		
-seq\r(	
-url(	
-\rthumbnail_url(	
-url_expires_ms(
-key(\v2.stentor.v1.FileKey"T
-\x07FileKey\f
-secret(\f\f
-digest(\f
-thumbnail_bytes(
-thumbnail_digest(\f"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-Bot
-
-user(	\f
-number($
-scopes (2.stentor.v1.BotScope
-\x07origins (	
-\bdisabled(\b
-
-created_ms(
-\vwebhook_url\x07(	"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"
-_"O
-\bBotInbox\r
-\x07pending(\r
-\x07dropped(
-
-last_error(	
-\rlast_error_ms(":
-
-BotCommand
-
-name(	
-\vdescription(	\r
-\x07private(\b"1
-\x1BListConversationBotsRequest
-\fconversation(	"I
-ListConversationBotsResponse)
-bots (\v2\x1B.stentor.v1.ConversationBot"X
-ConversationBot
-
-user(	(
-\bcommands (\v2.stentor.v1.BotCommand
-	reads_all(\b"P
-PressButtonRequest
-\fconversation(		
-seq(
-
-data(	
-	client_id(	"K
-\rInvokeRequest
-\fconversation(		
-bot(	
-
-text(	
-	client_id(	"
-\fQueuedUpdate\f
-update("P
-LaunchMiniAppRequest
-\fconversation(		
-seq(	
-url(	
-\blanguage(	"0
-LaunchMiniAppResponse	
-url(	\f
-origin(	"]
-MiniAppResultRequest
-\fconversation(		
-seq(	
-url(	
-
-data(	
-	client_id(	"
-\fGetMeRequest"
-\rGetMeResponse
-bot(\v2.stentor.v1.Bot
-
-name(	(
-\bcommands (\v2.stentor.v1.BotCommand!
-inbox(\v2.stentor.v1.BotInbox"P
-GetUpdatesRequest\v
-after(\v
-limit(\r\r
-\x07wait_ms(\r
-\fdrop_pending(\b"<
-GetUpdatesResponse&
-\x07updates (\v2.stentor.v1.BotUpdate"±
-	BotUpdate\f
-number(%
-kind(2.stentor.v1.BotUpdateKind
-\fconversation(	5
-conversation_kind(2.stentor.v1.ConversationKind\v
-title(	
-
-user(	\r
-\x07time_ms\x07(
-event\b(\v2.stentor.v1.Event
-about	(\v2.stentor.v1.Event
-
-data
-(	\f
-button\v(	"
-\x07payment\f(\v2.stentor.v1.Payment
-files\r (\v2.stentor.v1.File/
-names (\v2 .stentor.v1.BotUpdate.NamesEntry,
-
-NamesEntry\v
-key (	\r
-value (	:8">
-SetCommandsRequest(
-\bcommands (\v2.stentor.v1.BotCommand"
-SetCommandsResponse"
-SetBotWebhookRequest	
-url(	
-\btelegram(\b\f
-secret(	1
-allowed_updates(\v2.stentor.v1.AllowedUpdates
-\bkeep_url(\b"
-AllowedUpdates\r
-types (	"
-SetBotWebhookResponse"d
-BotAnswerRequest
-\fconversation(	
-
-user(	\f
-update(
-
-text(	\v
-alert(\b	
-url(	"
-BotAnswerResponse"A
-StreamTextRequest
-\fconversation(	\f
-stream(	
-
-text(	"
-StreamTextResponse"$
-ResolveNumberRequest\f
-number("7
-ResolveNumberResponse
-\fconversation(	
-
-user(	"J
-GetCardsRequest
-\fconversation(	\f
-seqs (
-attendees_after(	"K
-GetCardsResponse$
-cards (\v2.stentor.v1.CardState
-	remaining ("Ì
-	CardState	
-seq(
-\vchanged_seq($
-tasks (\v2.stentor.v1.TaskState'
-	attendees (\v2.stentor.v1.Attendee
-\baccepted(\r
-	tentative(\r
-\bdeclined\x07(\r!
-own\b(2.stentor.v1.Attendance"B
-	TaskState
-
-task(	
-
-done(\b\r
-\x07done_by(	
-\bassignee(	"@
-\bAttendee
-
-user(	(
-
-attendance(2.stentor.v1.Attendance"
-ChangeTaskRequest
-\fconversation(		
-seq(
-
-task(	
-done(\bH\0
-\bassignee(	H
-	client_id(	B\x07
-_doneB\v
-	_assignee"j
-RespondRequest
-\fconversation(		
-seq((
-
-attendance(2.stentor.v1.Attendance
-	client_id(	"7
-GetCalendarFileRequest
-\fconversation(		
-seq("&
-\fCalendarFile
-
-name(	
-
-text(	"°
-\x07Payment\b
-id(		
-seq(\v
-payer(	\f
-amount(
-\bcurrency(	'
-status(2.stentor.v1.PaymentStatus\f
-charge\x07(	
-
-changed_ms\b(\r
-\x07refusal	(	\r
-\x07payload
-(	"A
-CheckoutRequest
-\fconversation(		
-seq(
-	client_id(	"A
-CheckoutResponse"
-\x07payment(\v2.stentor.v1.Payment	
-url(	"J
-ConfirmCheckoutRequest
-\fconversation(	\r
-\x07payment(	\r
-\x07refusal(	"A
-ListPaymentsRequest
-\fconversation(		
-seq(\v
-after(	"W
-ListPaymentsResponse%
-\bpayments (\v2.stentor.v1.Payment
-
-next(	\f
-closed(\b"
-_"
-_"
-_*U
-Retry
-RETRY_UNSPECIFIED\0
-
-RETRY_READ
-RETRY_IDEMPOTENT
-\vRETRY_KEYED*
-_*
-_*
-_*
-_*
-_*
-_*
-_*
-_*
-_*
-_*
-_*
-_*
-_*
-_*
-_*
-_*
-_*
-_*
-_*
-_*
-_*«
-\bBotScope
-BOT_SCOPE_UNSPECIFIED\0
-BOT_SCOPE_SEND
-BOT_SCOPE_RECEIVE
-BOT_SCOPE_FILES
-BOT_SCOPE_READ_ALL
-BOT_SCOPE_MANAGE
-BOT_SCOPE_PAYMENTS*°
-\rBotUpdateKind
-\x1BBOT_UPDATE_KIND_UNSPECIFIED\0\x1B
-BOT_UPDATE_KIND_MESSAGE
-BOT_UPDATE_KIND_EDIT
-BOT_UPDATE_KIND_PRESS\x1B
-BOT_UPDATE_KIND_COMMAND
-BOT_UPDATE_KIND_MINI_APP
-\x1BBOT_UPDATE_KIND_PARTICIPANT
-BOT_UPDATE_KIND_VOTE\x07
-BOT_UPDATE_KIND_CARD\b
-BOT_UPDATE_KIND_CHECKOUT	2
-\rConversations2
-
-\bMessages2\x07
-Users2
-
-\bPresence2
-
-\bGateways2\x07
-Admin2\x07
-Files2
-Feed2
-Push2\b
-Search2\f
-
-Moderation2\x07
-Calls2\f
-
-Encryption2þ\x07
-Botsm
-ListInConversation'.stentor.v1.ListConversationBotsRequest(.stentor.v1.ListConversationBotsResponse"ÈóM
-\vPressButton.stentor.v1.PressButtonRequest.stentor.v1.QueuedUpdate"ÈóC
-Invoke.stentor.v1.InvokeRequest.stentor.v1.QueuedUpdate"ÈóZ
-\rLaunchMiniApp .stentor.v1.LaunchMiniAppRequest!.stentor.v1.LaunchMiniAppResponse"ÈóU
-SendMiniAppResult .stentor.v1.MiniAppResultRequest.stentor.v1.QueuedUpdate"ÈóB
-GetMe.stentor.v1.GetMeRequest.stentor.v1.GetMeResponse"ÈóQ
-
-GetUpdates.stentor.v1.GetUpdatesRequest.stentor.v1.GetUpdatesResponse"ÈóT
-\vSetCommands.stentor.v1.SetCommandsRequest.stentor.v1.SetCommandsResponse"ÈóW
-
-SetWebhook .stentor.v1.SetBotWebhookRequest!.stentor.v1.SetBotWebhookResponse"ÈóK
-Answer.stentor.v1.BotAnswerRequest.stentor.v1.BotAnswerResponse"ÈóQ
-
-StreamText.stentor.v1.StreamTextRequest.stentor.v1.StreamTextResponse"ÈóZ
-\rResolveNumber .stentor.v1.ResolveNumberRequest!.stentor.v1.ResolveNumberResponse"Èó2¾
-CardsF
-Get\x1B.stentor.v1.GetCardsRequest.stentor.v1.GetCardsResponse"ÈóM
-
-ChangeTask.stentor.v1.ChangeTaskRequest.stentor.v1.RelateResponse"ÈóG
-\x07Respond.stentor.v1.RespondRequest.stentor.v1.RelateResponse"ÈóU
-GetCalendarFile".stentor.v1.GetCalendarFileRequest.stentor.v1.CalendarFile"Èó2ò
-\bPaymentsK
-\bCheckout\x1B.stentor.v1.CheckoutRequest.stentor.v1.CheckoutResponse"ÈóH
-\x07Confirm".stentor.v1.ConfirmCheckoutRequest.stentor.v1.Payment"ÈóO
-List.stentor.v1.ListPaymentsRequest .stentor.v1.ListPaymentsResponse"Èó:I
-retry.google.protobuf.MethodOptions¹ (2.stentor.v1.RetryRretry:6
-frame.google.protobuf.MethodOptionsº (	Rframebproto3`),[i,r,n]),o=t(a,13),s=t(a,14),c=t(a,15);function l(e){try{return Object(JSON.parse(e instanceof Uint8Array?new TextDecoder().decode(e):e??``))}catch{return{}}}var u=e=>typeof e==`string`?e:``,d=e=>Array.isArray(e)?e:[];function f(e){return typeof e==`string`&&/^https?:\/\/[^\p{Cc} ]+$/iu.test(e)&&URL.canParse(e)}var p=100;function m(e,t){let n=p,r=e=>{let[r,i]=[u(Object(e).text),t(Object(e))];return r.trim()&&i&&n-->0?[{text:r,...i}]:[]};return d(e).map(e=>d(e).flatMap(r)).filter(e=>e.length)}function h({fields:e}){return m(l(e[`stentor.buttons`]).rows,({data:e,url:t,app:n})=>typeof e==`string`?{data:e}:f(t)?{url:t}:f(n)?{app:n}:void 0)}function g({fields:e}){let{rows:t,once:n,placeholder:r,remove:i}=l(e[`stentor.keyboard`]);if(i===!0)return{rows:[],once:!1,placeholder:``};let a=m(t,({app:e})=>e===void 0?{}:f(e)?{app:e}:void 0);return a.length?{rows:a,once:n===!0,placeholder:u(r)}:void 0}var _=864e13,v=e=>typeof e==`number`&&Math.abs(e)<=_?e:void 0,y=new Map([[`application/vnd.stentor.tasks+json`,function(e,t){return{type:`tasks`,title:e,tasks:d(t.tasks).map(e=>({id:u(Object(e).id),text:u(Object(e).text)}))}}],[`application/vnd.stentor.event+json`,function(e,t){let n=v(t.start_ms);if(n!==void 0)return{type:`event`,title:e,description:u(t.description),location:u(t.location),start_ms:n,end_ms:v(t.end_ms),zone:u(t.zone),all_day:t.all_day===!0,remind_before_ms:v(t.remind_before_ms)}}],[`application/vnd.stentor.invoice+json`,function(e,t){let n=u(t.currency),r=d(t.prices).map(e=>({label:u(Object(e).label),amount:Object(e).amount}));if(/^[A-Z]{3}$/.test(n)&&r.length&&r.every(({amount:e})=>Number.isSafeInteger(e)))return{type:`invoice`,title:e,description:u(t.description),currency:n,prices:r,payload:u(t.payload),confirm:t.confirm===!0,repeatable:t.repeatable===!0}}]]);function b({contentType:e,content:t}){let n=y.get(e.toLowerCase());if(!n||t.case!==`body`)return;let r=l(t.value);return typeof r.title==`string`?n(r.title,r):void 0}function x({type:e,...t}){return{contentType:`application/vnd.stentor.${e}+json`,body:new TextEncoder().encode(JSON.stringify(t))}}var S={0:`BIF CLP DJF GNF ISK JPY KMF KRW PYG RWF UGX UYI VND VUV XAF XOF XPF XTR`,3:`BHD IQD JOD KWD LYD OMR TND`,4:`CLF UYW`};function C(e){return Number(Object.entries(S).find(([,t])=>t.split(` `).includes(e))?.[0]??2)}function w(e,t,n){let r=C(t);return new Intl.NumberFormat(n,{style:`currency`,currency:t,minimumFractionDigits:r,maximumFractionDigits:r}).format(`${e}e-${r}`)}function T({prices:e}){return e.reduce((e,{amount:t})=>e+BigInt(t),0n)}function E({contentType:e,body:t}){if(e!==`application/vnd.stentor.bot-answer+json`)return;let{update:n,text:r,alert:i,url:a}=l(t),o=typeof n==`number`?String(n):u(n);if(/^\d{1,20}$/.test(o))return{update:BigInt(o),text:u(r),alert:i===!0,url:f(a)?a:``}}function D({contentType:e,body:t}){if(e!==`application/vnd.stentor.stream+json`)return;let{stream:n,text:r}=l(t);return u(n)?{stream:u(n),text:u(r)}:void 0}function O({fields:e}){return e[`stentor.stream`]}export{o as Bots,s as Cards,c as Payments,E as answerOf,h as buttonsOf,x as cardMessage,b as cardOf,C as currencyDigits,O as endedStream,w as formatAmount,f as isWebAddress,g as keyboardOf,D as streamedOf,T as totalOf};
+import{B as e,G as t,V as n,file_stentor_v1_client as r,file_stentor_v1_event as i,i as a,q as o,text as s,x as c}from"./stentor.js";var l=t(n(`
+Āstentor/v1/api.protoāĀstentor.v1ā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+ĀFileāĀ
+Āidā(	āĀ
+Ānameā(	āĀ
+Ācontent_typeā(	āĀ
+Āsizeā(āĀ
+Ākindā(2Ā.stentor.v1.FileKindāāĀ
+Āwidthā(\rāĀ
+Āheightā\x07(\rāĀ
+Āduration_msā\b(āĀ
+Āwaveformā	(\fāĀ
+Āthumbhashā
+(\fāĀ
+Āhas_thumbnailā\v(\bāĀ
+Āsenderā\f(	āĀ
+Āseqā\r(āĀ
+Āurlā(	āĀ
+Āthumbnail_urlā(	āĀ
+Āurl_expires_msā(āĀ
+Ākeyā(\v2Ā.stentor.v1.FileKeyāāā"Ā
+ĀFileKeyāĀ
+Āsecretā(\fāĀ
+Ādigestā(\fāĀ
+Āthumbnail_bytesā(āĀ
+Āthumbnail_digestā(\fāā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+ĀBotāĀ
+Āuserā(	āĀ
+Ānumberā(āĀ
+Āscopesā (2Ā.stentor.v1.BotScopeāāĀ
+Āoriginsā (	āĀ
+Ādisabledā(\bāĀ
+Ācreated_msā(āĀ
+Āwebhook_urlā\x07(	āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+ĀBotInboxāĀ
+Āpendingā(āĀ
+Ādroppedā(āĀ
+Ālast_errorā(	āĀ
+Ālast_error_msā(āā"Ā
+ĀBotCommandāĀ
+Ānameā(	āĀ
+Ādescriptionā(	āĀ
+Āprivateā(\bāā"Ā
+ĀListConversationBotsRequestāĀ
+Āconversationā(	āā"Ā
+ĀListConversationBotsResponseāĀ
+Ābotsā (\v2Ā.stentor.v1.ConversationBotāāā"Ā
+ĀConversationBotāĀ
+Āuserā(	āĀ
+Ācommandsā (\v2Ā.stentor.v1.BotCommandāāĀ
+Āreads_allā(\bāā"Ā
+ĀPressButtonRequestāĀ
+Āconversationā(	āĀ
+Āseqā(āĀ
+Ādataā(	āĀ
+Āclient_idā(	āā"Ā
+ĀInvokeRequestāĀ
+Āconversationā(	āĀ
+Ābotā(	āĀ
+Ātextā(	āĀ
+Āclient_idā(	āā"Ā
+ĀQueuedUpdateāĀ
+Āupdateā(āā"Ā
+ĀLaunchMiniAppRequestāĀ
+Āconversationā(	āĀ
+Āseqā(āĀ
+Āurlā(	āĀ
+Ālanguageā(	āā"Ā
+ĀLaunchMiniAppResponseāĀ
+Āurlā(	āĀ
+Āoriginā(	āā"Ā
+ĀMiniAppResultRequestāĀ
+Āconversationā(	āĀ
+Āseqā(āĀ
+Āurlā(	āĀ
+Ādataā(	āĀ
+Āclient_idā(	āā"Ā
+ĀGetMeRequestāā"Ā
+ĀGetMeResponseāĀ
+Ābotā(\v2Ā.stentor.v1.BotāāĀ
+Ānameā(	āĀ
+Ācommandsā (\v2Ā.stentor.v1.BotCommandāāĀ
+Āinboxā(\v2Ā.stentor.v1.BotInboxāāā"Ā
+ĀGetUpdatesRequestāĀ
+Āafterā(āĀ
+Ālimitā(\rāĀ
+Āwait_msā(\rāĀ
+Ādrop_pendingā(\bāā"Ā
+ĀGetUpdatesResponseāĀ
+Āupdatesā (\v2Ā.stentor.v1.BotUpdateāāā"Ā
+ĀBotUpdateāĀ
+Ānumberā(āĀ
+Ākindā(2Ā.stentor.v1.BotUpdateKindāāĀ
+Āconversationā(	āĀ
+Āconversation_kindā(2Ā.stentor.v1.ConversationKindāāĀ
+Ātitleā(	āĀ
+Āuserā(	āĀ
+Ātime_msā\x07(āĀ
+Āeventā\b(\v2Ā.stentor.v1.EventāāĀ
+Āaboutā	(\v2Ā.stentor.v1.EventāāĀ
+Ādataā
+(	āĀ
+Ābuttonā\v(	āĀ
+Āpaymentā\f(\v2Ā.stentor.v1.PaymentāāĀ
+Āfilesā\r (\v2Ā.stentor.v1.FileāāĀ
+Ānamesā (\v2Ā.stentor.v1.BotUpdate.NamesEntryāāĀ
+ĀNamesEntryāĀ
+Ākeyā (	āĀ
+Āvalueā (	ā:Ā8āāā"Ā
+ĀSetCommandsRequestāĀ
+Ācommandsā (\v2Ā.stentor.v1.BotCommandāāā"Ā
+ĀSetCommandsResponseāā"Ā
+ĀSetBotWebhookRequestāĀ
+Āurlā(	āĀ
+Ātelegramā(\bāĀ
+Āsecretā(	āĀ
+Āallowed_updatesā(\v2Ā.stentor.v1.AllowedUpdatesāāĀ
+Ākeep_urlā(\bāā"Ā
+ĀAllowedUpdatesāĀ
+Ātypesā (	āā"Ā
+ĀSetBotWebhookResponseāā"Ā
+ĀBotAnswerRequestāĀ
+Āconversationā(	āĀ
+Āuserā(	āĀ
+Āupdateā(āĀ
+Ātextā(	āĀ
+Āalertā(\bāĀ
+Āurlā(	āā"Ā
+ĀBotAnswerResponseāā"Ā
+ĀStreamTextRequestāĀ
+Āconversationā(	āĀ
+Āstreamā(	āĀ
+Ātextā(	āā"Ā
+ĀStreamTextResponseāā"Ā
+ĀAppendTextRequestāĀ
+Āconversationā(	āĀ
+Āstreamā(	āĀ
+Āoffsetā(\rāĀ
+Ātextā(	āā"Ā
+ĀAppendTextResponseāĀ
+Ālengthā(\rāā"Ā
+ĀGetTextRequestāĀ
+Āconversationā(	āĀ
+Āuserā(	āĀ
+Āstreamā(	āĀ
+Āoffsetā(\rāā"Ā
+ĀGetTextResponseāĀ
+Ātextā(	āĀ
+Ālengthā(\rāā"Ā
+ĀResolveNumberRequestāĀ
+Ānumberā(āā"Ā
+ĀResolveNumberResponseāĀ
+Āconversationā(	āĀ
+Āuserā(	āā"Ā
+ĀGetCardsRequestāĀ
+Āconversationā(	āĀ
+Āseqsā (āĀ
+Āattendees_afterā(	āā"Ā
+ĀGetCardsResponseāĀ
+Ācardsā (\v2Ā.stentor.v1.CardStateāāĀ
+Āremainingā (āā"Ā
+ĀCardStateāĀ
+Āseqā(āĀ
+Āchanged_seqā(āĀ
+Ātasksā (\v2Ā.stentor.v1.TaskStateāāĀ
+Āattendeesā (\v2Ā.stentor.v1.AttendeeāāĀ
+Āacceptedā(\rāĀ
+Ātentativeā(\rāĀ
+Ādeclinedā\x07(\rāĀ
+Āownā\b(2Ā.stentor.v1.Attendanceāāā"Ā
+ĀTaskStateāĀ
+Ātaskā(	āĀ
+Ādoneā(\bāĀ
+Ādone_byā(	āĀ
+Āassigneeā(	āā"Ā
+ĀAttendeeāĀ
+Āuserā(	āĀ
+Āattendanceā(2Ā.stentor.v1.Attendanceāāā"Ā
+ĀChangeTaskRequestāĀ
+Āconversationā(	āĀ
+Āseqā(āĀ
+Ātaskā(	āĀ
+Ādoneā(\bāĀ
+Āassigneeā(	āĀ
+Āclient_idā(	āā"Ā
+ĀRespondRequestāĀ
+Āconversationā(	āĀ
+Āseqā(āĀ
+Āattendanceā(2Ā.stentor.v1.AttendanceāāĀ
+Āclient_idā(	āā"Ā
+ĀGetCalendarFileRequestāĀ
+Āconversationā(	āĀ
+Āseqā(āā"Ā
+ĀCalendarFileāĀ
+Ānameā(	āĀ
+Ātextā(	āā"Ā
+ĀPaymentāĀ
+Āidā(	āĀ
+Āseqā(āĀ
+Āpayerā(	āĀ
+Āamountā(āĀ
+Ācurrencyā(	āĀ
+Āstatusā(2Ā.stentor.v1.PaymentStatusāāĀ
+Āchargeā\x07(	āĀ
+Āchanged_msā\b(āĀ
+Ārefusalā	(	āĀ
+Āpayloadā
+(	āā"Ā
+ĀCheckoutRequestāĀ
+Āconversationā(	āĀ
+Āseqā(āĀ
+Āclient_idā(	āā"Ā
+ĀCheckoutResponseāĀ
+Āpaymentā(\v2Ā.stentor.v1.PaymentāāĀ
+Āurlā(	āā"Ā
+ĀConfirmCheckoutRequestāĀ
+Āconversationā(	āĀ
+Āpaymentā(	āĀ
+Ārefusalā(	āā"Ā
+ĀListPaymentsRequestāĀ
+Āconversationā(	āĀ
+Āseqā(āĀ
+Āafterā(	āā"Ā
+ĀListPaymentsResponseāĀ
+Āpaymentsā (\v2Ā.stentor.v1.PaymentāāĀ
+Ānextā(	āĀ
+Āclosedā(\bāā"Ā
+Ā_āā"Ā
+Ā_āā"Ā
+Ā_āā*Ā
+ĀRetryāĀ
+ĀRETRY_UNSPECIFIEDā\0āĀ
+ĀRETRY_READāāĀ
+ĀRETRY_IDEMPOTENTāāĀ
+ĀRETRY_KEYEDāāā*Ā
+Ā_āā*Ā
+Ā_āā*Ā
+Ā_āā*Ā
+Ā_āā*Ā
+Ā_āā*Ā
+Ā_āā*Ā
+Ā_āā*Ā
+Ā_āā*Ā
+Ā_āā*Ā
+Ā_āā*Ā
+Ā_āā*Ā
+Ā_āā*Ā
+Ā_āā*Ā
+Ā_āā*Ā
+Ā_āā*Ā
+Ā_āā*Ā
+Ā_āā*Ā
+Ā_āā*Ā
+Ā_āā*Ā
+Ā_āā*Ā
+Ā_āā*Ā
+ĀBotScopeāĀ
+ĀBOT_SCOPE_UNSPECIFIEDā\0āĀ
+ĀBOT_SCOPE_SENDāāĀ
+ĀBOT_SCOPE_RECEIVEāāĀ
+ĀBOT_SCOPE_FILESāāĀ
+ĀBOT_SCOPE_READ_ALLāāĀ
+ĀBOT_SCOPE_MANAGEāāĀ
+ĀBOT_SCOPE_PAYMENTSāāā*Ā
+ĀBotUpdateKindāĀ
+ĀBOT_UPDATE_KIND_UNSPECIFIEDā\0āĀ
+ĀBOT_UPDATE_KIND_MESSAGEāāĀ
+ĀBOT_UPDATE_KIND_EDITāāĀ
+ĀBOT_UPDATE_KIND_PRESSāāĀ
+ĀBOT_UPDATE_KIND_COMMANDāāĀ
+ĀBOT_UPDATE_KIND_MINI_APPāāĀ
+ĀBOT_UPDATE_KIND_PARTICIPANTāāĀ
+ĀBOT_UPDATE_KIND_VOTEā\x07āĀ
+ĀBOT_UPDATE_KIND_CARDā\bāĀ
+ĀBOT_UPDATE_KIND_CHECKOUTā	āā2Ā
+ĀConversationsāā2Ā
+ĀMessagesāā2Ā
+ĀUsersāā2Ā
+ĀPresenceāā2Ā
+ĀGatewaysāā2Ā
+ĀAdmināā2Ā
+ĀFilesāā2Ā
+ĀFeedāā2Ā
+ĀPushāā2Ā
+ĀSearchāā2Ā
+ĀModerationāā2Ā
+ĀCallsāā2Ā
+ĀEncryptionāā2Ā
+ĀBotsāĀ
+ĀListInConversationāĀ.stentor.v1.ListConversationBotsRequestāĀ.stentor.v1.ListConversationBotsResponseā"ĀÈóāāĀ
+ĀPressButtonāĀ.stentor.v1.PressButtonRequestāĀ.stentor.v1.QueuedUpdateā"ĀÈóāāĀ
+ĀInvokeāĀ.stentor.v1.InvokeRequestāĀ.stentor.v1.QueuedUpdateā"ĀÈóāāĀ
+ĀLaunchMiniAppāĀ.stentor.v1.LaunchMiniAppRequestāĀ.stentor.v1.LaunchMiniAppResponseā"ĀÈóāāĀ
+ĀSendMiniAppResultāĀ.stentor.v1.MiniAppResultRequestāĀ.stentor.v1.QueuedUpdateā"ĀÈóāāĀ
+ĀGetMeāĀ.stentor.v1.GetMeRequestāĀ.stentor.v1.GetMeResponseā"ĀÈóāāĀ
+ĀGetUpdatesāĀ.stentor.v1.GetUpdatesRequestāĀ.stentor.v1.GetUpdatesResponseā"ĀÈóāāĀ
+ĀSetCommandsāĀ.stentor.v1.SetCommandsRequestāĀ.stentor.v1.SetCommandsResponseā"ĀÈóāāĀ
+ĀSetWebhookāĀ.stentor.v1.SetBotWebhookRequestāĀ.stentor.v1.SetBotWebhookResponseā"ĀÈóāāĀ
+ĀAnswerāĀ.stentor.v1.BotAnswerRequestāĀ.stentor.v1.BotAnswerResponseā"ĀÈóāāĀ
+ĀStreamTextāĀ.stentor.v1.StreamTextRequestāĀ.stentor.v1.StreamTextResponseā"ĀÈóāāĀ
+ĀAppendTextāĀ.stentor.v1.AppendTextRequestāĀ.stentor.v1.AppendTextResponseā"ĀÈóāāĀ
+ĀGetTextāĀ.stentor.v1.GetTextRequestāĀ.stentor.v1.GetTextResponseā"ĀÈóāāĀ
+ĀResolveNumberāĀ.stentor.v1.ResolveNumberRequestāĀ.stentor.v1.ResolveNumberResponseā"ĀÈóāāā2Ā
+ĀCardsāĀ
+ĀGetāĀ.stentor.v1.GetCardsRequestāĀ.stentor.v1.GetCardsResponseā"ĀÈóāāĀ
+ĀChangeTaskāĀ.stentor.v1.ChangeTaskRequestāĀ.stentor.v1.RelateResponseā"ĀÈóāāĀ
+ĀRespondāĀ.stentor.v1.RespondRequestāĀ.stentor.v1.RelateResponseā"ĀÈóāāĀ
+ĀGetCalendarFileāĀ.stentor.v1.GetCalendarFileRequestāĀ.stentor.v1.CalendarFileā"ĀÈóāāā2Ā
+ĀPaymentsāĀ
+ĀCheckoutāĀ.stentor.v1.CheckoutRequestāĀ.stentor.v1.CheckoutResponseā"ĀÈóāāĀ
+ĀConfirmāĀ.stentor.v1.ConfirmCheckoutRequestāĀ.stentor.v1.Paymentā"ĀÈóāāĀ
+ĀListāĀ.stentor.v1.ListPaymentsRequestāĀ.stentor.v1.ListPaymentsResponseā"ĀÈóāāā:Ā
+ĀretryāĀ.google.protobuf.MethodOptionsā¹ (2Ā.stentor.v1.RetryāRĀretryāā:Ā
+ĀframeāĀ.google.protobuf.MethodOptionsāº (	RĀframeāābĀproto3ā`),[o,i,r]),u=e(l,13),d=e(l,14),f=e(l,15),p=class extends a{start;#e;#t=0;#n;constructor(e,t){super(),this.start=t,this.#e=e}get isActive(){return!!this.#n}getSnapshot=()=>this.#e;subscribe=e=>{let t=this.on(`change`,()=>e());return this.#t++,this.#n||(this.#n={stop:void 0},this.#n.stop=this.start?.()),()=>{t&&(t(),t=void 0,this.#t--,queueMicrotask(()=>this.#r()))}};set(e){Object.is(e,this.#e)||(this.#e=e,this.emit(`change`))}#r(){if(this.#t||!this.#n)return;let{stop:e}=this.#n;this.#n=void 0,typeof e==`function`&&e()}},m=class extends Map{make;constructor(e){super(),this.make=e}of(e){return this.has(e)||this.set(e,this.make(e)),this.get(e)}};function h(e,t){let n=Object.keys(t);return n.length===Object.keys(e).length&&n.every(n=>e[n]===t[n])?e:t}function g(e){try{return Object(JSON.parse(e instanceof Uint8Array?new TextDecoder().decode(e):e??``))}catch{return{}}}var _=e=>typeof e==`string`?e:``,v=e=>Array.isArray(e)?e:[];function y(e){return typeof e==`string`&&/^https?:\/\/[^\p{Cc} ]+$/iu.test(e)&&c(e)}function b({contentType:e,body:t}){if(e!==`application/vnd.stentor.bot-answer+json`)return;let{update:n,text:r,alert:i,url:a}=g(t),o=typeof n==`number`?String(n):_(n);if(/^\d{1,20}$/.test(o))return{update:BigInt(o),text:_(r),alert:i===!0,url:y(a)?a:``}}function x({contentType:e,body:t}){if(e!==`application/vnd.stentor.stream+json`)return;let{stream:n,text:r}=g(t);return _(n)?{stream:_(n),text:_(r)}:void 0}function S({contentType:e,body:t}){if(e!==`text/vnd.stentor.part`)return;let[,n,r,i=``]=/^(\d{1,9}) ([^\n]+)\n([\s\S]*)$/.exec(new TextDecoder().decode(t))??[];return r?{stream:r,offset:Number(n),text:i}:void 0}function C({fields:e}){return e[`stentor.stream`]}var w=3e4,T=3e3,E=1e3,D={answers:10,bytes:1<<20,senders:1e3},O=`telegram-`,k=e=>new TextEncoder().encode(e),A=e=>new TextDecoder(`utf-8`,{ignoreBOM:!0}).decode(e),j=class{value;length=0;known=0;idleAt=0;timer;constructor(e){this.value=e}add({offset:e,text:t}){let n=e+k(t).length;if(n>D.bytes||(this.known=Math.max(this.known,n),e>this.length))return;let r=this.value.text;if(e<this.length){let i=k(r);if(t&&n<=this.length&&A(i.subarray(e,n))===t)return;r=A(i.subarray(0,e)),this.known=n}[this.value,this.length]=[{...this.value,text:r+t},n]}replace(e){this.value={...this.value,text:e},this.known=this.length=k(e).length}},M=class{client;#e=new m(e=>new p([],()=>this.#l(e)));#t=new Map;#n=new Set;#r=new Map;constructor(e){this.client=e,e.on(`signal`,e=>this.#i(e)),e.on(`message`,(e,t)=>this.#s(t,e)),e.on(`ended`,e=>this.#c(e,()=>!0)),e.on(`status`,({state:e})=>{for(let t of e===`closed`?this.#t.keys():[])this.#c(t,()=>!0)})}of(e){return this.#e.of(e)}#i(e){let[t,n,{conversation:r,user:i}]=[S(e),x(e),e],{stream:a}=t??n??{};if(!a||this.#r.get(i)===!1)return;let o=e=>N(e,{bot:i,stream:a})&&(t?s(e).includes(t.text):s(e).startsWith(n?.text??``));if([...this.#n].some(e=>e.conversation===r&&o(e.message)))return;let c=this.#a(r,i,a);t?c.add(t):c.replace(n?.text??``),clearTimeout(c.timer),c.timer=setTimeout(()=>this.#c(r,e=>e===c),w),this.#r.has(i)||this.#o(i),this.#l(r)}#a(e,t,n){let r=this.#t.get(e)??[],i=r.find(({value:e})=>e.bot===t&&e.stream===n);if(i)return i;let a=new j({bot:t,stream:n,text:``});return r.length===D.answers&&clearTimeout(r.shift()?.timer),this.#t.set(e,[...r,a]),a}async#o(e){this.#r.size>=D.senders&&this.#r.clear(),this.#r.set(e,void 0);let t=await this.client.getProfiles({users:[e]}).catch(()=>void 0);if(!t)return void this.#r.delete(e);let n=t.profiles[0]?.profile?.fields[`stentor.bot`]===`true`;this.#r.set(e,n);for(let t of this.#t.keys())this.#c(t,({value:t})=>!n&&t.bot===e)}#s(e,t){let n=({value:e})=>N(t,e);if(C(t)===void 0&&!this.#t.get(e)?.some(n))return;let r={conversation:e,message:t};this.#n.add(r),setTimeout(()=>this.#n.delete(r),T),this.#c(e,n)}#c(e,t){let n=this.#t.get(e)??[];for(let e of n.filter(t))clearTimeout(e.timer);let r=n.filter(e=>!t(e));r.length?this.#t.set(e,r):this.#t.delete(e),this.#l(e)}#l(e){let t=this.#e.of(e),n=this.#t.get(e)?.filter(({value:e})=>this.#r.get(e.bot))??[],r=n.filter(({length:e,known:t})=>e||!t).map(({value:e})=>e);t.set(h(t.getSnapshot(),r));for(let r of t.isActive?n:[])r.length<r.known&&r.idleAt<=Date.now()&&this.#u(e,r)}async#u(e,t){let[{bot:n,stream:r},i]=[t.value,t.length];t.idleAt=1/0;let a=await this.client.call(u.method.getText,{conversation:e,user:n,stream:r,offset:i}).catch(()=>void 0);a?.text&&t.add({offset:i,text:a.text}),a&&(t.known=a.length),t.idleAt=t.length>i?0:Date.now()+E,this.#l(e)}};function N(e,{bot:t,stream:n}){return e.sender===t&&(C(e)===n||n.startsWith(O))}var P=100;function F(e,t){let n=P,r=e=>{let[r,i]=[_(Object(e).text),t(Object(e))];return r.trim()&&i&&n-->0?[{text:r,...i}]:[]};return v(e).map(e=>v(e).flatMap(r)).filter(e=>e.length)}function I({fields:e}){return F(g(e[`stentor.buttons`]).rows,({data:e,url:t,app:n})=>typeof e==`string`?{data:e}:y(t)?{url:t}:y(n)?{app:n}:void 0)}function L({fields:e}){let{rows:t,once:n,placeholder:r,remove:i}=g(e[`stentor.keyboard`]);if(i===!0)return{rows:[],once:!1,placeholder:``};let a=F(t,({app:e})=>e===void 0?{}:y(e)?{app:e}:void 0);return a.length?{rows:a,once:n===!0,placeholder:_(r)}:void 0}var R=864e13,z=e=>typeof e==`number`&&Math.abs(e)<=R?e:void 0,B=new Map([[`application/vnd.stentor.tasks+json`,function(e,t){return{type:`tasks`,title:e,tasks:v(t.tasks).map(e=>({id:_(Object(e).id),text:_(Object(e).text)}))}}],[`application/vnd.stentor.event+json`,function(e,t){let n=z(t.start_ms);if(n!==void 0)return{type:`event`,title:e,description:_(t.description),location:_(t.location),start_ms:n,end_ms:z(t.end_ms),zone:_(t.zone),all_day:t.all_day===!0,remind_before_ms:z(t.remind_before_ms)}}],[`application/vnd.stentor.invoice+json`,function(e,t){let n=_(t.currency),r=v(t.prices).map(e=>({label:_(Object(e).label),amount:Object(e).amount}));if(/^[A-Z]{3}$/.test(n)&&r.length&&r.every(({amount:e})=>Number.isSafeInteger(e)))return{type:`invoice`,title:e,description:_(t.description),currency:n,prices:r,payload:_(t.payload),confirm:t.confirm===!0,repeatable:t.repeatable===!0}}]]);function V({contentType:e,content:t}){let n=B.get(e.toLowerCase());if(!n||t.case!==`body`)return;let r=g(t.value);return typeof r.title==`string`?n(r.title,r):void 0}function H({type:e,...t}){return{contentType:`application/vnd.stentor.${e}+json`,body:new TextEncoder().encode(JSON.stringify(t))}}var U={0:`BIF CLP DJF GNF ISK JPY KMF KRW PYG RWF UGX UYI VND VUV XAF XOF XPF XTR`,3:`BHD IQD JOD KWD LYD OMR TND`,4:`CLF UYW`};function W(e){return Number(Object.entries(U).find(([,t])=>t.split(` `).includes(e))?.[0]??2)}function G(e,t,n){let r=W(t);return new Intl.NumberFormat(n,{style:`currency`,currency:t,minimumFractionDigits:r,maximumFractionDigits:r}).format(`${e}e-${r}`)}function K({prices:e}){return e.reduce((e,{amount:t})=>e+BigInt(t),0n)}export{u as Bots,d as Cards,M as GrowingAnswers,f as Payments,b as answerOf,I as buttonsOf,H as cardMessage,V as cardOf,W as currencyDigits,C as endedStream,G as formatAmount,y as isWebAddress,L as keyboardOf,S as partOf,x as streamedOf,K as totalOf};
 export*from"./stentor.js";
