@@ -191,7 +191,8 @@ impl Builder {
     }
 
     /// With [`Builder::follow_all`]: a conversation in which the device has no cursor starts at its head, so a new device
-    /// downloads no history. [`Incoming::HistorySkipped`](crate::Incoming::HistorySkipped) reports that.
+    /// downloads no history. [`Incoming::HistorySkipped`](crate::Incoming::HistorySkipped) reports that. It has no effect on
+    /// a client that opens a device store in which an earlier one with this option has been up to date.
     pub fn skip_history(mut self) -> Self {
         self.config.skip_history = true;
         self
@@ -341,7 +342,13 @@ impl Builder {
         let transfers = Transfers::new(dialer.known(), tls, self.token.clone(), self.host, self.transfer_timeout);
         #[cfg(feature = "encryption")]
         let transfers = transfers.with_layer(store.as_ref().and_then(|store| store.layer.as_ref()).map(Arc::downgrade));
-        let mut driver = Driver::new(self.config, dialer, self.token, cursors, Arc::clone(&shared), receiver, first);
+        let config = self.config;
+        #[cfg(feature = "store")]
+        let config = match store.as_ref().filter(|_| config.skip_history) {
+            Some(store) => Config { skip_history: store.begin_skipping().await, ..config },
+            None => config,
+        };
+        let mut driver = Driver::new(config, dialer, self.token, cursors, Arc::clone(&shared), receiver, first);
         driver.saves_battery = self.saves_battery;
         #[cfg(feature = "store")]
         {

@@ -29,7 +29,7 @@ mod sender;
 
 use std::{
     path::{Path, PathBuf},
-    sync::{Arc, OnceLock},
+    sync::{Arc, OnceLock, atomic::AtomicBool},
     time::Duration,
 };
 
@@ -124,6 +124,8 @@ pub(crate) struct Store {
     cache_bytes: u64,
     max_backlog: Option<u64>,
     inbox_fields: bool,
+    /// The session skips history, and has not been up to date yet.
+    is_skipping: AtomicBool,
     /// For the files of queued messages.
     transfers: OnceLock<Transfers>,
     cursors: Arc<Cursors>,
@@ -176,6 +178,7 @@ impl Store {
             cache_bytes: options.cache_bytes.unwrap_or(CACHE_BYTES),
             max_backlog: options.max_backlog,
             inbox_fields: options.inbox_fields,
+            is_skipping: default(),
             transfers: OnceLock::new(),
             cursors: Arc::new(cursors),
             outbox,
@@ -185,7 +188,7 @@ impl Store {
     }
 
     pub(crate) fn set_transfers(&self, transfers: &Transfers) {
-        let _ = self.transfers.set(transfers.clone());
+        let _ = self.transfers.set(transfers.for_outbox());
     }
 
     /// The store as a cursor store, unless it holds only keys.

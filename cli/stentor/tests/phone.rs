@@ -11,8 +11,8 @@ use std::{
 };
 
 use stentor_client::{
-    About, Builder, Client, Connection, ConversationId, Create, Event, EventKind, Extras, History, Incoming, Item,
-    Message, SendOptions, Seq, Timeline, TimelineOptions, UserId,
+    About, Builder, Client, ClientId, Connection, ConversationId, Create, Event, EventKind, Extras, History, Incoming,
+    Item, Message, SendOptions, Seq, Timeline, TimelineOptions, UserId,
     files::Upload,
     rpc::{self, conversations},
     store::{LocalFile, MessageChange},
@@ -39,6 +39,35 @@ fn phone(cluster: &Processes) -> Builder {
 async fn offline(cluster: &Processes) -> Client {
     let builder = phone(cluster).token_source(|| std::future::ready(Err("no network".into())));
     Box::pin(builder.open()).await.unwrap()
+}
+
+/// A token source that runs dry. The session and each upload need one token.
+#[derive(Default)]
+struct Tokens {
+    left: AtomicUsize,
+    has_refused: AtomicBool,
+}
+
+impl Tokens {
+    /// Returns it, with no token left, and the phone that uses it.
+    fn of_phone(cluster: &Processes) -> (Arc<Self>, Builder) {
+        let (tokens, token) = (Arc::new(Self::default()), cluster.token("ann", "phone"));
+        let own = Arc::clone(&tokens);
+        let source = move || {
+            let is_given = own.left.fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1)).is_ok();
+            own.has_refused.fetch_or(!is_given, Relaxed);
+            std::future::ready(if is_given { Ok(token.clone()) } else { Err("no network".into()) })
+        };
+        (tokens, phone(cluster).token_source(source))
+    }
+
+    fn allow(&self, count: usize) {
+        self.left.store(count, Relaxed);
+    }
+
+    async fn until_refused(&self) {
+        until("a token is refused", async || self.has_refused.load(Relaxed)).await;
+    }
 }
 
 async fn group(owner: &Client, id: &str, texts: impl IntoIterator<Item = String>) -> (ConversationId, Seq) {
@@ -123,6 +152,11 @@ async fn a_new_device_skips_the_history_and_a_known_one_a_long_backlog() {
         assert_eq!(texts(&screen(&ann, &id).await).pop(), Some(format!("new {}", count - 1)));
         ann.close().await;
     }
+
+    group(&bob, "begun-meanwhile", ["hello".to_owned()]).await;
+    until("ann's list has both", async || tablet.inbox("", 0).await.unwrap().entries.len() == 2).await;
+    let ann = Box::pin(phone(&cluster).connect()).await.unwrap();
+    next(&ann, |item| matches!(item, Incoming::Event { event, .. } if event.body == "hello").then_some(())).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -173,11 +207,17 @@ async fn an_open_timeline_continues_after_a_skipped_backlog_of_encrypted_message
     }
     bob.delete(&id, first).await.unwrap();
 
-    let ann = Box::pin(phone(&cluster).encryption().connect()).await.unwrap();
+    let (tokens, builder) = Tokens::of_phone(&cluster);
+    let ann = Box::pin(builder.encryption().open()).await.unwrap();
+    tokens.until_refused().await;
     timeline.set_client(&ann).await.unwrap();
-    let (events, skips) = catch_up(&ann).await;
-    assert_eq!((events, skips.len()), (0, 1));
     timeline.refresh().await.unwrap();
+    assert_eq!(texts(&timeline), ["first"]);
+    tokens.allow(usize::MAX);
+    let skipped = next(&ann, |item| matches!(item, Incoming::HistorySkipped { .. }).then_some(item)).await;
+    assert!(timeline.apply(&skipped));
+    timeline.refresh().await.unwrap();
+    assert_eq!(texts(&timeline), (0..25).map(|n| format!("missed {n}")).collect::<Vec<_>>());
     let live = bob.send(&id, Message::text("missed 25")).await.unwrap().seq;
     while timeline.upto() < live {
         timeline.apply(&soon("an item", ann.next()).await.unwrap());
@@ -248,6 +288,61 @@ async fn changes_and_files_queue_offline_in_order_with_texts() {
     let (file, mut bytes) = (&messages(&page.items)[1].files()[0].id, Vec::new());
     ann.transfers().download(&id, file, .., &mut bytes, |_| ()).await.unwrap();
     assert_eq!(bytes, b"the file");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn interrupted_uploads_continue_start_over_if_the_server_has_dropped_them_and_can_be_cancelled() {
+    let cluster = cluster();
+    let transfers = cluster.client("ann", "phone").transfers().unwrap();
+    for (name, restarts, expires, cancels) in [
+        ("continued", true, false, false),
+        ("expired-before-upload", true, true, false),
+        ("expired-before-send", false, true, false),
+        ("cancelled", false, false, true),
+    ] {
+        let (tokens, builder) = Tokens::of_phone(&cluster);
+        tokens.allow(usize::MAX);
+        let mut ann = Box::pin(builder.transfer_timeout(Duration::from_secs(3_600)).connect()).await.unwrap();
+        let id = ann.create_conversation(Create::group([])).await.unwrap().conversation;
+        let files = ["one", "two"].map(|part| {
+            let (path, mut upload) = (cluster.dir.join(part), Upload::new(part));
+            std::fs::write(&path, part).unwrap();
+            upload.client_id = Some(ClientId::new(format!("{name}-{part}")).unwrap());
+            LocalFile::new(path, upload)
+        });
+        // The first file is uploaded, and the second is stuck.
+        tokens.allow(1);
+        let (text, options) = (Message::text(name), SendOptions::default());
+        let sent = ann.enqueue_with_files(&id, text, options, Extras::default(), files.to_vec()).await.unwrap();
+        ann.send_pipelined(&id, Message::text("later")).await.unwrap();
+        tokens.until_refused().await;
+        let first = transfers.create_upload(&id, &files[0].upload, 3).await.unwrap();
+        if expires {
+            transfers.remove_upload(&id, &first).await.unwrap();
+        }
+        if cancels {
+            assert!(ann.cancel_send(sent.client_id().unwrap()).await.unwrap());
+        } else if restarts {
+            ann.close().await;
+            ann = Box::pin(phone(&cluster).connect()).await.unwrap();
+        } else {
+            tokens.allow(usize::MAX);
+        }
+        soon(name, ann.flush()).await;
+
+        let page = ann.history(&id, History::last(10).linearizable()).await.unwrap();
+        let messages = messages(&page.items);
+        let bodies: Vec<_> = messages.iter().map(|it| String::from_utf8_lossy(&it.body)).collect();
+        assert_eq!(bodies, [name, "later"][usize::from(cancels)..], "{:?}", ann.pending_sends());
+        if !cancels {
+            let mut bytes = Vec::new();
+            for file in messages[0].files().iter() {
+                transfers.download(&id, &file.id, .., &mut bytes, |_| ()).await.unwrap();
+            }
+            assert_eq!((&bytes[..], messages[0].files()[0].id != first), (&b"onetwo"[..], expires), "{name}");
+        }
+        ann.close().await;
+    }
 }
 
 /// A UDP relay to the gateway, for one device.

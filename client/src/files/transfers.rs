@@ -69,6 +69,8 @@ struct Settings {
     token: TokenSource,
     host: Host,
     patience: Duration,
+    /// An untrusted certificate is retried, since a captive portal goes away.
+    retries_strangers: bool,
     /// The client's encryption. It is weak, so that a transfer does not keep the store open.
     #[cfg(feature = "encryption")]
     layer: Option<WeakLayer>,
@@ -91,6 +93,7 @@ impl Transfers {
             token,
             host,
             patience,
+            retries_strangers: false,
             #[cfg(feature = "encryption")]
             layer: None,
         }))
@@ -110,6 +113,12 @@ impl Transfers {
     #[must_use]
     pub fn with_timeout(&self, timeout: Duration) -> Self {
         Self(Arc::new(Settings { patience: timeout, ..Settings::clone(&self.0) }))
+    }
+
+    /// The same for the outbox, where an untrusted certificate is no final error.
+    #[cfg(feature = "store")]
+    pub(crate) fn for_outbox(&self) -> Self {
+        Self(Arc::new(Settings { retries_strangers: true, ..Settings::clone(&self.0) }))
     }
 
     pub(crate) fn attempts(&self) -> Attempts {
@@ -189,7 +198,8 @@ impl Attempts {
             Err(no_link) => {
                 self.strangers = if no_link.is_stranger { self.strangers + 1 } else { 0 };
                 let why = format!("{gateway}: {}", no_link.why);
-                Err(if self.strangers >= count { TransferError::Config(why).into() } else { Setback::Retry(why) })
+                let is_final = self.strangers >= count && !self.settings.retries_strangers;
+                Err(if is_final { TransferError::Config(why).into() } else { Setback::Retry(why) })
             }
         }
     }

@@ -6,15 +6,20 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 use bytes::Bytes;
 use prost::Message as _;
 use rusqlite::params;
-use stentor_proto::{method::messages, reason::Reason, v1};
+use stentor_proto::{
+    method::{Method, messages},
+    reason::Reason,
+    v1,
+};
 
-use super::{Store, outbox::pending, refused, sender::final_error};
+use super::{Store, layer::Failure, outbox::pending, refused, sender::final_error};
 use crate::{
     Client, ClientError, ClientId, ConversationId, Extras, Incoming, Message, SendHandle, SendNo, SendOptions, Sent,
-    Seq, StampMs, TextEntity,
+    Seq, StampMs, StoreError, TextEntity,
     error::Result,
     files::{FileKind, TransferError, Upload},
     rpc::default,
+    shared::Reply,
 };
 
 /// The most files of a message, as on the server.
@@ -23,6 +28,10 @@ const MAX_FILES: usize = 10;
 const MAX_REACTION_BYTES: usize = 64;
 /// The most bytes that describe one file, with its thumbnail.
 const MAX_FILE_BYTES: usize = (1 << 20) + (16 << 10);
+/// How often one client starts the uploads of a message over.
+const MAX_RESTARTS: u8 = 3;
+/// The reason for a failure of the device store, which can pass.
+const STORAGE: &str = "STORAGE";
 
 /// A change of an earlier message; see [`Client::enqueue_change`].
 #[derive(Debug, Clone)]
@@ -93,6 +102,9 @@ pub(crate) struct Action {
     reaction: String,
     #[prost(message, repeated, tag = "4")]
     files: Vec<StoredFile>,
+    /// The ids of `files` are the last ones of the send, which is ready to leave.
+    #[prost(bool, tag = "5")]
+    pub(super) is_uploaded: bool,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -149,6 +161,13 @@ impl Action {
         self.kind() != Kind::Upload
     }
 
+    /// Removes the ids of its uploads from the send.
+    pub(super) fn detach_files(&self, send: &mut v1::Send) {
+        if self.is_uploaded {
+            send.files.truncate(send.files.len().saturating_sub(self.files.len()));
+        }
+    }
+
     pub(super) fn files(&self) -> Vec<LocalFile> {
         self.files.iter().map(StoredFile::local).collect()
     }
@@ -161,16 +180,19 @@ fn at_most(reason: Reason, field: &str, count: usize, max: usize, unit: &str) ->
 impl Store {
     /// Runs the action of the conversation's first entry. Returns `None` if it has none, and false if it must be repeated.
     pub(super) async fn run_action(self: &Arc<Self>, id: &ConversationId) -> Option<bool> {
-        let (position, send, action, in_doubt) = {
+        let (position, send, action, mut in_doubt) = {
             let mut queues = self.outbox.queues.lock();
             let (position, entry) = queues.waiting(id).next()?;
-            let action = entry.action.clone()?;
+            let action = entry.action.clone().filter(|action| !action.is_uploaded)?;
             // A message can be cancelled until its files are uploaded.
             entry.started = action.is_change();
             (position, entry.send.clone(), action, entry.in_doubt)
         };
         if !action.is_change() {
-            return Some(self.upload(id, position, send, &action).await.is_some());
+            return tokio::select! {
+                () = self.outbox.until_cancelled((id.clone(), position)) => Some(true),
+                done = self.upload(id, position, send, action) => Some(done.is_some()),
+            };
         }
         let mark =
             self.wire.db.run(move |tx| tx.change("UPDATE outbox SET started = 1 WHERE position = ?", [position]));
@@ -180,36 +202,72 @@ impl Store {
         }
         let sent =
             |it: v1::RelateResponse| Sent { seq: Seq(it.seq), stamp_ms: StampMs(0), repeat: false, send_no: SendNo(0) };
-        let result = self.change(send, action).await;
+        let result = self.change(send, action, &mut in_doubt).await;
         self.finish(id, position, result.map(sent).map_err(|refusal| final_error(refusal, in_doubt)));
         Some(true)
     }
 
-    async fn change(&self, send: v1::Send, action: Action) -> std::result::Result<v1::RelateResponse, v1::Refusal> {
+    async fn change(
+        &self,
+        send: v1::Send,
+        action: Action,
+        in_doubt: &mut bool,
+    ) -> std::result::Result<v1::RelateResponse, v1::Refusal> {
         let v1::Send { conversation, client_id, content_type, body, entities, fields, .. } = send;
         let (kind, Action { seq, reaction, .. }) = (action.kind(), action);
         match kind {
             Kind::Edit => {
                 let edit =
                     v1::EditRequest { conversation, seq, content_type, body, client_id, entities, fields, ..default() };
-                self.ask::<messages::Edit>(edit).await
+                self.apply::<messages::Edit>(edit, in_doubt).await
             }
-            Kind::Delete => self.ask::<messages::Delete>(v1::DeleteRequest { conversation, seq, client_id }).await,
+            Kind::Delete => {
+                self.apply::<messages::Delete>(v1::DeleteRequest { conversation, seq, client_id }, in_doubt).await
+            }
             _ => {
                 let remove = kind == Kind::Unreact;
                 let react = v1::ReactRequest { conversation, seq, reaction, remove, client_id, ..default() };
-                self.ask::<messages::React>(react).await
+                self.apply::<messages::React>(react, in_doubt).await
             }
         }
     }
 
-    /// Uploads the files of an entry, and makes it an ordinary send. Returns `None` if it must be repeated.
+    /// Repeats a change until it has a final result. Sets `in_doubt` if an attempt without a result may have been applied.
+    async fn apply<M: Method>(
+        &self,
+        request: M::Request,
+        in_doubt: &mut bool,
+    ) -> std::result::Result<M::Response, v1::Refusal> {
+        let mut attempt = 0;
+        self.wire.shared.retries.first_attempt();
+        loop {
+            self.until_online(true).await;
+            match self.call(M::into_call(request.clone())).await {
+                Reply::Answer(Ok(result)) => {
+                    self.wire.shared.retries.record(None, Duration::ZERO);
+                    return M::from_result(result).ok_or_else(|| Reason::Malformed.refusal());
+                }
+                Reply::Answer(Err(refusal)) if !refusal.retryable && refusal.reason != STORAGE => return Err(refusal),
+                Reply::Answer(Err(refusal)) => {
+                    // The store can fail after the server has applied the change.
+                    *in_doubt |= refusal.reason == STORAGE || refusal.reason == Reason::OutcomeUnknown.code();
+                    self.pause(Failure::Refused(v1::Refusal { retryable: true, ..refusal }), &mut attempt).await;
+                }
+                reply => {
+                    *in_doubt |= matches!(reply, Reply::Lost { maybe_done: true });
+                    self.back_off(&mut attempt).await;
+                }
+            }
+        }
+    }
+
+    /// Uploads the files of an entry, and makes it ready to leave. Returns `None` if it must be repeated.
     async fn upload(
         self: &Arc<Self>,
         id: &ConversationId,
         position: u64,
         mut send: v1::Send,
-        action: &Action,
+        mut action: Action,
     ) -> Option<()> {
         let transfers = self.transfers.get()?;
         for LocalFile { path, upload } in action.files() {
@@ -219,22 +277,71 @@ impl Store {
                     send.files.push(file);
                     continue;
                 }
-                Err(TransferError::Stalled(_)) => return None,
-                Err(TransferError::Refused(refusal)) if refusal.retryable => return None,
-                Err(TransferError::Refused(refusal)) => ClientError::Refused(refusal),
+                Err(error) if is_temporary(&error) => return None,
+                Err(TransferError::Refused(refusal)) => {
+                    if self.needs_new_upload(id, &refusal.reason).await && self.restart_uploads(id, position) {
+                        return None;
+                    }
+                    ClientError::Refused(refusal)
+                }
                 Err(TransferError::Io(error)) => refused("LOCAL_FILE", error.to_string()),
                 Err(error) => refused(Reason::Malformed.code(), error.to_string()),
             };
             self.finish(id, position, Err(error));
             return Some(());
         }
-        let (sql, bytes) = ("UPDATE outbox SET send = ?, action = NULL WHERE position = ?", send.encode_to_vec());
-        let write = self.wire.db.run(move |tx| tx.change(sql, params![bytes, position]));
+        action.is_uploaded = true;
+        let sql = "UPDATE outbox SET send = ?, action = ? WHERE position = ?";
+        let row = (send.encode_to_vec(), action.encode_to_vec(), position);
+        let write = self.wire.db.run(move |tx| tx.change(sql, row));
         write.await.map_err(|error| self.wire.notify(Incoming::StoreFailed(error))).ok()?;
         if let Some(entry) = self.outbox.queues.lock().entries.get_mut(&(id.clone(), position)) {
-            (entry.send, entry.action) = (send, None);
+            (entry.send, entry.action) = (send, Some(action));
         }
         Some(())
+    }
+
+    /// Whether an upload was refused because it has expired, or has begun before the conversation was encrypted.
+    async fn needs_new_upload(&self, id: &ConversationId, reason: &str) -> bool {
+        match (Reason::from_code(reason), &self.layer) {
+            (Some(Reason::EncryptionRequired), Some(layer)) => {
+                // This starts the layer. The next attempt reports a failure.
+                let _ = layer.is_encrypted(id, true).await;
+                true
+            }
+            (reason, _) => matches!(reason, Some(Reason::UnknownFile | Reason::ClientIdReused)),
+        }
+    }
+
+    /// Starts the uploads of a message over, under new client ids: the server answers the old ones with the old files. No
+    /// attempt of the send may have been accepted. Returns false if it has no local files, or has reached [`MAX_RESTARTS`].
+    pub(super) fn restart_uploads(&self, id: &ConversationId, position: u64) -> bool {
+        let mut queues = self.outbox.queues.lock();
+        let Some(entry) = queues.entries.get_mut(&(id.clone(), position)) else { return false };
+        let Some(action) = entry.action.as_mut().filter(|_| entry.restarts < MAX_RESTARTS) else { return false };
+        action.detach_files(&mut entry.send);
+        action.is_uploaded = false;
+        action.files.iter_mut().for_each(|file| file.client_id = self.new_client_id());
+        (entry.started, entry.send.first_try_ms, entry.restarts) = (false, 0, entry.restarts + 1);
+        let (send, action) = (entry.send.encode_to_vec(), action.encode_to_vec());
+        drop(queues);
+        let sql = "UPDATE outbox SET send = ?, action = ?, started = 0 WHERE position = ?";
+        self.wire.db.submit(move |tx| tx.change(sql, params![send, action, position]).map(drop));
+        true
+    }
+}
+
+/// Whether a queued upload is repeated after this error. If no new token comes, the session ends, and so do the repeats.
+fn is_temporary(error: &TransferError) -> bool {
+    match error {
+        TransferError::Stalled(_) => true,
+        TransferError::Refused(refusal) => {
+            refusal.retryable
+                || [STORAGE, Reason::TokenRevoked.code(), Reason::TokenExpired.code()]
+                    .contains(&refusal.reason.as_str())
+        }
+        TransferError::Io(error) => error.get_ref().is_some_and(|cause| cause.is::<StoreError>()),
+        _ => false,
     }
 }
 
@@ -257,7 +364,7 @@ impl Client {
             MessageChange::Unreact(reaction) => (Kind::Unreact, default(), reaction),
         };
         at_most(Reason::BadReaction, "reaction", reaction.len(), MAX_REACTION_BYTES, "bytes")?;
-        let action = Action { kind: kind.into(), seq: seq.0, reaction, files: Vec::new() };
+        let action = Action { kind: kind.into(), seq: seq.0, reaction, ..default() };
         Box::pin(self.outbox()?.queue(id, send, Some(action), None)).await
     }
 

@@ -1,7 +1,7 @@
 //! The store's owner and its cursors. They are read once and then kept in memory, because the client's task must not wait for
 //! the disk. The application gets an event only after it is stored, so a stored cursor is never ahead of the cache.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, atomic::Ordering::Relaxed};
 
 use rusqlite::params;
 
@@ -96,6 +96,21 @@ impl CursorStore for Cursors {
 }
 
 impl Store {
+    /// Whether a client with `skip_history` sends it. Once the store has caught up, a conversation without a cursor is new.
+    pub(crate) async fn begin_skipping(&self) -> bool {
+        let read = self.wire.db.run(|tx| tx.one("SELECT caught_up FROM owner", [], |row| row.get::<_, bool>(0)));
+        let skips = !self.is_full || !matches!(read.await, Ok(Some(true)));
+        self.is_skipping.store(skips && self.is_full, Relaxed);
+        skips
+    }
+
+    /// Stores that the history has been skipped.
+    pub(super) fn end_skipping(&self) {
+        if self.is_skipping.swap(false, Relaxed) {
+            self.wire.db.submit(|tx| tx.change("UPDATE owner SET caught_up = 1", []).map(drop));
+        }
+    }
+
     /// Stores a read cursor that the application has set.
     pub(crate) fn note_read(&self, id: &ConversationId, seq: Seq) {
         let sql = "INSERT INTO cursors (conversation, read) VALUES (?1, ?2) ON CONFLICT DO UPDATE SET read = ?2 WHERE read < ?2";

@@ -23,7 +23,8 @@ const APPLICATION_ID: i32 = 0x5354_4e54;
 /// SQLite's `user_version`.
 const FORMAT: i32 = 2;
 /// Migrates format 1, which release 0.3.0 writes.
-const FROM_FORMAT_1: &str = "BEGIN; ALTER TABLE outbox ADD COLUMN action BLOB; PRAGMA user_version = 2; COMMIT;";
+const FROM_FORMAT_1: &str = "BEGIN; ALTER TABLE outbox ADD COLUMN action BLOB;
+    ALTER TABLE owner ADD COLUMN caught_up INTEGER NOT NULL DEFAULT 0; PRAGMA user_version = 2; COMMIT;";
 /// The most jobs in one transaction.
 const BATCH: usize = 256;
 /// Erased content leaves the write-ahead log after this time.

@@ -41,7 +41,7 @@ pub struct PendingSend {
     pub options: SendOptions,
     /// As given to the send.
     pub extras: Extras,
-    /// The files of [`Client::enqueue_with_files`], until all of them are uploaded.
+    /// The files of [`Client::enqueue_with_files`]. `extras` never has their ids.
     pub uploads: Vec<LocalFile>,
     /// It may have been transmitted, so it cannot be cancelled until it has a result.
     pub started: bool,
@@ -101,6 +101,8 @@ pub(super) struct Entry {
     pub(super) started: bool,
     /// An attempt without a result may have been accepted.
     pub(super) in_doubt: bool,
+    /// How often its uploads were started over.
+    pub(super) restarts: u8,
     /// Its result is being stored.
     is_finished: bool,
     failure: Option<v1::Refusal>,
@@ -148,6 +150,8 @@ pub(super) struct Outbox {
     pub(super) queued: Notify,
     /// `open` has fallen to 0.
     emptied: Notify,
+    /// The application has removed an entry.
+    cancelled: Notify,
 }
 
 impl Outbox {
@@ -181,6 +185,17 @@ impl Outbox {
         queues.fresh.insert(key.0.clone());
         queues.entries.insert(key, entry);
         self.queued.notify_one();
+    }
+
+    /// Waits until the entry has left the outbox by [`Client::cancel_send`].
+    pub(super) async fn until_cancelled(&self, key: (ConversationId, u64)) {
+        loop {
+            let cancelled = self.cancelled.notified();
+            if !self.queues.lock().entries.contains_key(&key) {
+                return;
+            }
+            cancelled.await;
+        }
     }
 
     fn count_result(&self, queues: &mut Queues) {
@@ -358,7 +373,8 @@ fn refusal_of(error: &ClientError) -> v1::Refusal {
 }
 
 pub(super) fn pending(conversation: &ConversationId, entry: &Entry) -> PendingSend {
-    let send = entry.send.clone();
+    let mut send = entry.send.clone();
+    entry.action.iter().for_each(|action| action.detach_files(&mut send));
     let failure = entry.failure.clone().map(|refusal| match refusal.reason == Reason::OutcomeUnknown.code() {
         true => ClientError::Unknown(refusal.message),
         false => ClientError::Refused(refusal.into()),
@@ -411,6 +427,7 @@ impl Client {
             }
             (position, entry)
         };
+        store.outbox.cancelled.notify_waiters();
         if store.is_full {
             store.wire.db.run(move |tx| delete(tx, position)).await?;
         }

@@ -212,6 +212,7 @@ impl Store {
 
     fn reach(&self, barrier: Arc<()>) {
         if Arc::into_inner(barrier).is_some() {
+            self.end_skipping();
             self.wire.notify(Incoming::UpToDate);
         }
     }

@@ -6,7 +6,8 @@ CREATE TABLE owner (
   user TEXT NOT NULL,
   device TEXT NOT NULL,
   retention_ms INTEGER NOT NULL DEFAULT 0,  -- of the app
-  listed INTEGER NOT NULL DEFAULT 0         -- the list of conversations was read to its end
+  listed INTEGER NOT NULL DEFAULT 0,        -- the list of conversations was read to its end
+  caught_up INTEGER NOT NULL DEFAULT 0      -- a client with `skip_history` has been up to date
 );
 
 -- The rows of encryption. They are never evicted.
@@ -24,7 +25,7 @@ CREATE TABLE outbox (
   send BLOB NOT NULL,                     -- v1.Send
   started INTEGER NOT NULL DEFAULT 0,     -- it may have been transmitted
   failure BLOB,                           -- v1.Refusal; OUTCOME_UNKNOWN if it may have been accepted
-  action BLOB                             -- see actions.rs; NULL for a message that is ready to leave
+  action BLOB                             -- see actions.rs; NULL for a message without local files
 );
 
 CREATE TABLE conversations (

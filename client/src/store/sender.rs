@@ -21,6 +21,7 @@ use tokio::sync::oneshot;
 use super::{
     Store,
     layer::{Failure, Layer},
+    outbox::Entry,
 };
 use crate::{
     ClientError, ConversationId, Incoming, SendNo, Sent, Seq, StampMs,
@@ -112,7 +113,7 @@ impl Store {
         id
     }
 
-    async fn pause(&self, failure: Failure, attempt: &mut u32) {
+    pub(super) async fn pause(&self, failure: Failure, attempt: &mut u32) {
         match failure {
             Failure::Refused(refusal) => {
                 *self.wire.shared.retry_reason.lock() = Some(refusal.clone().into());
@@ -128,9 +129,11 @@ impl Store {
     /// Marks the next sends as started. Returns `None` if that could not be stored.
     async fn start_round(&self, id: &ConversationId, is_encrypted: bool) -> Option<Vec<Started>> {
         let mut round = Vec::new();
-        let most = if is_encrypted { 1 } else { ROUND };
-        for (position, entry) in self.outbox.queues.lock().waiting(id).take(most).take_while(|it| it.1.action.is_none())
-        {
+        // A message with local files goes alone, so that no later one overtakes it if they must be uploaded again.
+        let has_files = self.outbox.queues.lock().waiting(id).next().is_some_and(|it| it.1.action.is_some());
+        let most = if is_encrypted || has_files { 1 } else { ROUND };
+        let is_ready = |entry: &Entry| entry.action.as_ref().is_none_or(|action| action.is_uploaded);
+        for (position, entry) in self.outbox.queues.lock().waiting(id).take(most).take_while(|it| is_ready(it.1)) {
             if is_encrypted && entry.send.client_id.is_empty() {
                 entry.send.client_id = self.new_client_id();
             }
@@ -219,6 +222,9 @@ impl Store {
             send_no: SendNo(it.send_no),
         });
         match result {
+            // `final_error` has made it an unknown outcome if the send is in doubt.
+            Err(ClientError::Refused(it))
+                if it.reason == Reason::UnknownFile.code() && self.restart_uploads(id, started.position) => {}
             Err(ClientError::Unknown(why)) => doubtful.push((started, why)),
             result => self.finish(id, started.position, result),
         }

@@ -198,7 +198,10 @@ async fn what_is_not_loaded_is_neither_hidden_nor_skipped() {
 async fn the_shorter_retention_applies_and_names_the_next_time() {
     with_log(|log| {
         stream(log, &(1..=9).map(|seq| message(seq, &format!("<{seq}>"))).collect::<Vec<_>>())?;
-        log.tx.change("INSERT INTO owner VALUES ('a', 'ann', 'd', 100, 0)", [])?;
+        log.tx.change(
+            "INSERT INTO owner (app, user, device, retention_ms, listed) VALUES ('a', 'ann', 'd', 100, 0)",
+            [],
+        )?;
         assert_eq!(keeper::expire(log.tx, &scope(103))?, Some(104));
         assert!(!holds(log.tx, "<3>") && holds(log.tx, "<4>"));
         log.tx.change("UPDATE conversations SET retention_ms = 95", [])?;
@@ -373,7 +376,9 @@ async fn a_store_of_format_1_opens_with_its_outbox() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("store");
     let db = Db::open(&path).await.unwrap();
-    let old = "DROP TABLE outbox; PRAGMA user_version = 1;
+    let old = "DROP TABLE outbox; DROP TABLE owner; PRAGMA user_version = 1;
+        CREATE TABLE owner (app TEXT NOT NULL, user TEXT NOT NULL, device TEXT NOT NULL,
+            retention_ms INTEGER NOT NULL DEFAULT 0, listed INTEGER NOT NULL DEFAULT 0);
         CREATE TABLE outbox (position INTEGER PRIMARY KEY, send BLOB NOT NULL, started INTEGER NOT NULL DEFAULT 0, failure BLOB)";
     let send = v1::Send { conversation: "c".into(), body: "unsent".into(), ..default() };
     let bytes = prost::Message::encode_to_vec(&send);
@@ -385,6 +390,7 @@ async fn a_store_of_format_1_opens_with_its_outbox() {
         let outbox = super::outbox::Outbox::load(&db, true).await.unwrap();
         let entries: Vec<_> = outbox.queues.lock().entries.values().map(|it| it.send.clone()).collect();
         assert_eq!(entries, std::slice::from_ref(&send));
+        db.run(|tx| tx.change("UPDATE owner SET caught_up = 1", [])).await.unwrap();
         db.close().await;
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{
     collections::VecDeque,
-    sync::Arc,
+    sync::{Arc, atomic::AtomicUsize},
     time::{Duration, Instant},
 };
 
@@ -134,6 +134,8 @@ pub(crate) struct Core {
     pub(crate) typed: Mutex<Option<(ConversationId, Instant)>>,
     /// Held to pause, resume, close or sign out. A sign-out would otherwise delete the store of the next client.
     pub(crate) closing: tokio::sync::Mutex<()>,
+    /// The number of pauses and closes that wait for `closing`.
+    pub(crate) stoppers: AtomicUsize,
 }
 
 impl Core {
@@ -167,7 +169,7 @@ impl Core {
     }
 
     async fn close(&self) {
-        let _closing = self.closing.lock().await;
+        let _closing = self.lock_to_stop().await;
         self.end(Failure::closed());
         self.client().close().await;
     }
@@ -186,7 +188,7 @@ impl Core {
             return Err(Failure::closed().into());
         }
         // Without its store, the client only fails to revoke the token.
-        let _ = self.reopen().await;
+        let _ = self.reopen(|| false).await;
         let _ = tokio::time::timeout(SIGN_OUT_CONNECT_TIMEOUT, self.connect_now()).await;
         let token = self.settings.tokens.last.lock().clone();
         let result = self.client().sign_out(&token).await;
@@ -315,6 +317,7 @@ async fn open(settings: Settings) -> Result<Arc<Session>> {
         enqueued: broadcast::Sender::new(TIMELINE_BACKLOG),
         typed: Mutex::default(),
         closing: tokio::sync::Mutex::default(),
+        stoppers: AtomicUsize::default(),
     });
     runtime::detach(changes::pump(&core));
     Ok(Arc::new(Session(core)))

@@ -72,7 +72,7 @@ pub struct PendingSend {
     pub time_ms: i64,
     /// It is unset while the client keeps trying. A failed send stays until it is cancelled.
     pub failure: Option<Failure>,
-    /// The paths of its local files, until all of them are uploaded.
+    /// The paths of its local files.
     #[uniffi(default = [])]
     pub uploads: Vec<String>,
 }

@@ -1,10 +1,16 @@
 //! Pause and resume. A pause closes the Rust client, and a resume opens a new one on the same store, since an extension may have
 //! changed the keys and the outbox in between. Streams and timelines belong to the core, and follow the current client.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, atomic::Ordering::Relaxed},
+    time::Duration,
+};
 
 use stentor_client::{Client, ConversationId, UserId};
-use tokio::time::{Instant, sleep};
+use tokio::{
+    sync::MutexGuard,
+    time::{Instant, sleep},
+};
 
 use crate::{
     changes,
@@ -67,8 +73,16 @@ impl Core {
         }
     }
 
+    /// Takes `closing`, and aborts a resume that holds it while it waits for the store.
+    pub(crate) async fn lock_to_stop(&self) -> MutexGuard<'_, ()> {
+        self.stoppers.fetch_add(1, Relaxed);
+        let closing = self.closing.lock().await;
+        self.stoppers.fetch_sub(1, Relaxed);
+        closing
+    }
+
     async fn pause(&self) {
-        let _closing = self.closing.lock().await;
+        let _closing = self.lock_to_stop().await;
         if self.check_open().is_err() {
             return;
         }
@@ -81,8 +95,8 @@ impl Core {
         set_connection(&self.connection, Connection::Offline { cause: Some(Failure::paused().reason) });
     }
 
-    /// Opens the next client, if this one is paused. The caller holds `closing`.
-    pub(crate) async fn reopen(self: &Arc<Self>) -> Result<()> {
+    /// Opens the next client, if this one is paused. The caller holds `closing`. `gives_up` ends the wait for the store.
+    pub(crate) async fn reopen(self: &Arc<Self>, gives_up: impl Fn() -> bool) -> Result<()> {
         self.check_not_ended()?;
         if !self.current.borrow().is_paused() {
             return Ok(());
@@ -92,6 +106,9 @@ impl Core {
             match self.settings.open(&self.connection).await.map_err(|error| error.failure()) {
                 Err(failure) if failure.reason == "STORE_IN_USE" && Instant::now() < deadline => {}
                 opened => break opened?,
+            }
+            if gives_up() {
+                return Err(Failure::paused().into());
             }
             sleep(STORE_POLL_INTERVAL).await;
         };
@@ -127,7 +144,7 @@ impl NativeClient {
         let core = Arc::clone(self.core());
         runtime::finish(async move {
             let _closing = core.closing.lock().await;
-            core.reopen().await
+            core.reopen(|| core.stoppers.load(Relaxed) > 0).await
         })
         .await
     }

@@ -201,8 +201,14 @@ struct States {
 
 impl States {
     fn is_here(&self, send: &PendingSend) -> bool {
+        let message = &send.message;
+        let stays_in_thread =
+            message.reply_to.is_some() && message.fields.get("stentor.thread").is_some_and(|value| value == "only");
         send.conversation == self.of.conversation.as_str()
-            && self.of.thread.is_none_or(|root| send.message.reply_to == Some(signed(root.0)))
+            && match self.of.thread {
+                Some(root) => message.reply_to == Some(signed(root.0)),
+                None => !(self.of.without_thread_replies && stays_in_thread),
+            }
     }
 
     /// Adds the new sends, and returns those in the outbox by client id.
@@ -284,6 +290,7 @@ pub struct NativeTimeline {
     session: Arc<Session>,
     conversation: ConversationId,
     thread: Option<Seq>,
+    without_thread_replies: bool,
     requests: mpsc::Sender<Request>,
     is_at_end: watch::Sender<bool>,
     window: watch::Receiver<TimelineState>,
@@ -304,14 +311,14 @@ impl NativeClient {
         (options.thread, options.without_thread_replies) = (thread, without_thread_replies);
         options.folded = without_thread_replies || self.core().settings.mode == SyncMode::OnDemand;
         let timeline = self.core().client().timeline(&conversation, options);
-        self.start_timeline(conversation, thread, (timeline, generation), false)
+        self.start_timeline(conversation, (thread, without_thread_replies), (timeline, generation), false)
     }
 
     pub async fn live_room(&self, conversation: String) -> Result<Arc<NativeTimeline>> {
         let conversation = conversation_id(&conversation)?;
         let (id, generation) = (conversation.clone(), self.core().generation());
         let timeline = self.run(|client| async move { Ok(client.live_room(&id, <_>::default()).await?) }).await?;
-        self.start_timeline(conversation, None, (timeline, generation), true)
+        self.start_timeline(conversation, (None, false), (timeline, generation), true)
     }
 
     pub async fn applaud(&self, conversation: String, reaction: i32) -> Result<()> {
@@ -324,7 +331,7 @@ impl NativeClient {
     fn start_timeline(
         &self,
         conversation: ConversationId,
-        thread: Option<Seq>,
+        (thread, without_thread_replies): (Option<Seq>, bool),
         (timeline, generation): (sdk::Timeline, u64),
         is_live_room: bool,
     ) -> Result<Arc<NativeTimeline>> {
@@ -350,7 +357,16 @@ impl NativeClient {
             Ok(())
         })?;
         let session = Arc::clone(&self.session);
-        Ok(Arc::new(NativeTimeline { session, conversation, thread, requests, is_at_end, window, task }))
+        Ok(Arc::new(NativeTimeline {
+            session,
+            conversation,
+            thread,
+            without_thread_replies,
+            requests,
+            is_at_end,
+            window,
+            task,
+        }))
     }
 }
 

@@ -6318,7 +6318,7 @@ data class PendingSend (
     val `failure`: Failure?
     , 
     /**
-     * The paths of its local files, until all of them are uploaded.
+     * The paths of its local files.
      */
     val `uploads`: List<kotlin.String> = listOf() 
     

@@ -4229,7 +4229,7 @@ public struct PendingSend: Equatable, Hashable {
      */
     public var failure: Failure?
     /**
-     * The paths of its local files, until all of them are uploaded.
+     * The paths of its local files.
      */
     public var uploads: [String]
 
@@ -4243,7 +4243,7 @@ public struct PendingSend: Equatable, Hashable {
          * It is unset while the client keeps trying. A failed send stays until it is cancelled.
          */failure: Failure?, 
         /**
-         * The paths of its local files, until all of them are uploaded.
+         * The paths of its local files.
          */uploads: [String] = []) {
         self.conversation = conversation
         self.clientId = clientId

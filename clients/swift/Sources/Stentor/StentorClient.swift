@@ -35,9 +35,14 @@ public final class StentorClient: Sendable {
   /// `token` is called before each connection, each file transfer and each expiry. If it throws, the client tries
   /// again.
   public init(
-    _ options: Options, sync: SyncMode = .everything, token: @escaping @Sendable () async throws -> String
+    _ options: Options, sync: SyncMode, token: @escaping @Sendable () async throws -> String
   ) async throws {
     native = try await cancellable { try await NativeClient.start(options, nil, Tokens(token), sync) }
+  }
+
+  /// Opens a client with `SyncMode.everything`.
+  public convenience init(_ options: Options, token: @escaping @Sendable () async throws -> String) async throws {
+    try await self.init(options, sync: .everything, token: token)
   }
 
   /// Reads and decrypts the message of a push while the app is paused or not running, as in a notification service
@@ -93,9 +98,12 @@ public final class StentorClient: Sendable {
   }
 
   /// Opens a conversation for a screen, or only the replies to the event `thread`.
-  public func timeline(
-    _ conversation: String, thread: Int64? = nil, withoutThreadReplies: Bool = false
-  ) throws -> Timeline {
+  public func timeline(_ conversation: String, thread: Int64? = nil) throws -> Timeline {
+    try timeline(conversation, thread: thread, withoutThreadReplies: false)
+  }
+
+  /// Opens a timeline that can leave out the replies that stay in their thread.
+  public func timeline(_ conversation: String, thread: Int64? = nil, withoutThreadReplies: Bool) throws -> Timeline {
     Timeline(try typed { try native.timeline(conversation, thread, withoutThreadReplies) })
   }
 
@@ -125,10 +133,14 @@ public final class StentorClient: Sendable {
   }
 
   /// Returns the message's client id when it is on disk. It then arrives once and in order, also after a restart.
-  ///
-  /// Local `files` are uploaded when the message has its turn. Keep them until then.
   @discardableResult
-  public func enqueue(_ message: Message, files: [LocalFile] = [], to conversation: String) async throws -> String {
+  public func enqueue(_ message: Message, to conversation: String) async throws -> String {
+    try await enqueue(message, files: [], to: conversation)
+  }
+
+  /// Queues a message with local `files`, which are uploaded when it has its turn. Keep them until it is sent.
+  @discardableResult
+  public func enqueue(_ message: Message, files: [LocalFile], to conversation: String) async throws -> String {
     try await cancellable { try await self.native.enqueueWithFiles(conversation, message, files) }
   }
 
