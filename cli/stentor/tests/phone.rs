@@ -256,7 +256,7 @@ async fn changes_and_files_queue_offline_in_order_with_texts() {
         let (path, text) = (cluster.dir.join(name), Message::text(name));
         std::fs::write(&path, "the file").unwrap();
         let files = vec![LocalFile::new(path, Upload::new(name))];
-        ann.enqueue_with_files(&id, text, SendOptions::default(), Extras::default(), files).await.unwrap()
+        drop(ann.enqueue_with_files(&id, text, SendOptions::default(), Extras::default(), files).await.unwrap());
     };
     let edit = MessageChange::Edit(Message::text("final"), Vec::new(), <_>::default());
     ann.send_pipelined(&id, Message::text("first")).await.unwrap();

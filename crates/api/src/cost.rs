@@ -149,6 +149,7 @@ mod tests {
             "Encryption/ReportMissing",
             "Messages/ReadThread",
             "Users/MoveCursors",
+            "Users/RenewToken",
             "Users/SetView",
         ]);
         assert_eq!(check.0, listed.map(|name| format!("/stentor.v1.{name}")).collect::<Vec<_>>());
