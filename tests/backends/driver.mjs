@@ -6,7 +6,7 @@ import { writeFile } from "node:fs/promises";
 import { createInterface } from "node:readline";
 import { clone, fromJson, toJson } from "@bufbuild/protobuf";
 import * as api from "@stentor/client/api";
-import { createBackend, Signer, StentorError, v1, WebhookVerifier } from "@stentor/client/backend";
+import { Backend, createBackend, Signer, StentorError, v1, WebhookVerifier } from "@stentor/client/backend";
 
 const stop = new AbortController();
 process.on("SIGTERM", () => stop.abort());
@@ -21,10 +21,11 @@ const hookOf = (added) => ({ method, gateway, headers }) => {
   return (error) => say({ attempt: [method, gateway, error?.reason ?? ""] });
 };
 
-function clientOf({ backend: { headers, ...config }, who }) {
-  const key = JSON.stringify([headers, config]);
+function clientOf({ backend: { headers, isReleased, ...config }, who }) {
+  const key = JSON.stringify([headers, isReleased, config]);
+  const make = isReleased ? (options) => new Backend(options) : createBackend;
   if (!backends.has(key))
-    backends.set(key, createBackend({ ...config, signer: new Signer(config.signer), onAttempt: headers && hookOf(headers) }));
+    backends.set(key, make({ ...config, signer: new Signer(config.signer), onAttempt: headers && hookOf(headers) }));
   const backend = backends.get(key);
   if (who.admin) return backend.asAdmin(who.admin);
   if (!who.token) return backend.asUser(who.user, who.device);

@@ -5,7 +5,7 @@ import hashlib
 import time
 
 import pytest
-from conftest import fresh
+from conftest import Sdk, fresh
 from drivers import Driver, Failure
 from support.cluster import until
 
@@ -67,6 +67,20 @@ def test_an_answer_grows_in_few_parts_and_ends_as_a_message(sdk, closing):
     with pytest.raises(Failure, match="CLOSED"):
         answer.run("write", text="late")
     assert answer.writer.recovered == []
+
+
+def test_a_word_that_a_filter_withholds_comes_with_the_next_part(sdk, closing):
+    sdk = Sdk(sdk.cluster, sdk.language, sdk.driver)
+    answer = Answer(sdk, closing)
+    sdk.admin("Admin/PutWordFilter", filter={"name": "rude", "words": ["darn"]})
+    probe, token = {"conversation": answer.group, "text": "darn"}, sdk.token("ann")
+    sdk.cluster.everywhere(lambda gateway: sdk.cluster.http(token, "Messages/Send", probe, gateway) == "WORD_BLOCKED")
+    answer.run("write", text="she is darn")
+    stream = answer.parts(1)[0][1]
+    until(lambda: answer.held(stream) == "she is ")
+    answer.run("write", text="ing socks")
+    assert b"".join(text for _, _, text in answer.parts(20)) == b"she is darning socks"
+    assert (answer.end()["text"], answer.writer.recovered) == ("she is darning socks", [])
 
 
 def test_a_restarted_answer_replaces_its_parts_and_is_sent_once(sdk, closing):

@@ -5,21 +5,22 @@ import queue
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
+import pytest
 from conftest import Sdk
 from drivers import TIMEOUT_S, Driver
 from support.cluster import until
 
 
 class SendHook:
-    """Refuses the text `probe`. Each number, as a burst sends it, puts an event into `held`, and waits until it is set."""
+    """Refuses the text `probe`. Each number, as ann's burst sends it, puts an event into `held`, and waits until it is set."""
 
     def __init__(self):
         self.held = held = queue.Queue()
 
         class Handler(BaseHTTPRequestHandler):
             def do_POST(self):
-                text = json.loads(self.rfile.read(int(self.headers["content-length"])))["data"]["text"]
-                if text.isdigit():
+                message = json.loads(self.rfile.read(int(self.headers["content-length"])))["data"]
+                if (text := message["text"]).isdigit() and message["sender"] == "ann":
                     held.put(decided := threading.Event())
                     decided.wait(TIMEOUT_S)
                 self.send_response_only(200)
@@ -27,6 +28,7 @@ class SendHook:
                 self.wfile.write(json.dumps({"action": "refuse" if text == "probe" else "allow"}).encode())
 
         self._server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        self._server.socket.listen(256)
         threading.Thread(target=self._server.serve_forever, args=[0.02], daemon=True).start()
         self.url = f"http://127.0.0.1:{self._server.server_port}"
 
@@ -35,13 +37,37 @@ class SendHook:
         self._server.server_close()
 
 
-def test_the_hook_before_a_send_makes_calls_during_a_burst(sdk, closing):
-    # In an app of its own, since the hook sees all sends.
+def hooked(sdk, closing):
+    """Returns the SDK in an app of its own, since the hook sees all sends, with the hook and a group."""
     sdk, hook = Sdk(sdk.cluster, sdk.language, closing(Driver(sdk.language))), closing(SendHook())
-    group, token = sdk.group(), sdk.token("ann")
+    group, token = sdk.group("ann", "moderator"), sdk.token("ann")
     sdk.admin("Admin/SetSendHook", hook={"url": hook.url, "timeoutMs": 3000})
-    probe, note = ({"conversation": group, "text": text} for text in ("probe", "note"))
+    probe = {"conversation": group, "text": "probe"}
     sdk.cluster.everywhere(lambda gateway: sdk.cluster.http(token, "Messages/Send", probe, gateway) == "HOOK_REFUSED")
+    return sdk, hook, group
+
+
+@pytest.mark.parametrize("identity", ["user", "token"])
+def test_the_hook_of_a_released_program_sends_as_a_user_during_a_burst(sdk, closing, identity):
+    sdk, hook, group = hooked(sdk, closing)
+    options = {"isReleased": True} if sdk.language == "node" else {}
+    ann, moderator = (
+        sdk.command(user if identity == "user" else {"token": sdk.token(user)}, **options)
+        for user in ("ann", "moderator")
+    )
+    sdk.driver.begin("burst", conversation=group, count=120, background=True, **ann).result()
+    first = hook.held.get(timeout=TIMEOUT_S)
+    assert sdk.driver.begin("burst", conversation=group, count=3, **moderator).result() == {"": 3}
+    first.set()
+    for _ in range(119):
+        hook.held.get(timeout=TIMEOUT_S).set()
+    sdk.driver.read_until(lambda: sdk.driver.items)
+    assert sdk.driver.items == [{"": 120}]
+
+
+def test_the_hook_before_a_send_makes_calls_during_a_burst(sdk, closing):
+    sdk, hook, group = hooked(sdk, closing)
+    note = {"conversation": group, "text": "note"}
     calls = [
         ("Users/CountUnread", {}, "ann"),
         ("Messages/Send", {**note, "system": True}, {"admin": "shop"}),

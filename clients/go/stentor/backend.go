@@ -31,6 +31,7 @@ type Config struct {
 	Transport http.RoundTripper
 	// MaxConcurrentCalls makes further calls wait for their turn, within their timeout. The default is 100. Sends as
 	// users, sends with other tokens and file transfers each count apart. Streams and long polls do not count.
+	// With the default, neither does one send of each of up to 512 senders.
 	MaxConcurrentCalls int
 	// OnAttempt runs before each attempt, with the context of its call, and can add headers. It may return a function
 	// that runs after the attempt, with its error or nil.
@@ -66,8 +67,9 @@ func New(config Config) (*Backend, error) {
 	if config.TokenLifetime <= 0 {
 		config.TokenLifetime = 5 * time.Minute
 	}
+	maxOwn := 0
 	if config.MaxConcurrentCalls <= 0 {
-		config.MaxConcurrentCalls = 100
+		config.MaxConcurrentCalls, maxOwn = defaultMaxCalls, maxOwnSlots
 	}
 	transport, err := transportOf(config)
 	if err != nil {
@@ -75,7 +77,7 @@ func New(config Config) (*Backend, error) {
 	}
 	noRedirects := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	client := &http.Client{Transport: transport, CheckRedirect: noRedirects}
-	return &Backend{config: config, http: client, pools: newPools(config.MaxConcurrentCalls), budgets: make([]retryBudget, len(gateways))}, nil
+	return &Backend{config: config, http: client, pools: newPools(config.MaxConcurrentCalls, maxOwn), budgets: make([]retryBudget, len(gateways))}, nil
 }
 
 func transportOf(config Config) (http.RoundTripper, error) {
@@ -109,7 +111,8 @@ func (b *Backend) Close() { b.http.CloseIdleConnections() }
 type Client struct {
 	Services
 	backend   *Backend
-	sendSlots slots // those of this identity's sends and edits
+	sendSlots *slots // those of this identity's sends and edits
+	user      string // empty for a token from elsewhere
 	// renew is true after the server has refused the last token as expired or revoked.
 	token func(ctx context.Context, renew bool) (string, error)
 }
@@ -152,7 +155,7 @@ func (b *Backend) signing(claims Claims) *Client {
 	if claims.Admin {
 		sendSlots = b.pools.calls
 	}
-	return b.client(sendSlots, func(_ context.Context, renew bool) (string, error) {
+	client := b.client(sendSlots, func(_ context.Context, renew bool) (string, error) {
 		if b.config.Signer == nil {
 			return "", malformed("acting as a user or an admin needs a Signer")
 		}
@@ -167,9 +170,11 @@ func (b *Backend) signing(claims Claims) *Client {
 		}
 		return kept, nil
 	})
+	client.user = claims.User
+	return client
 }
 
-func (b *Backend) client(sendSlots slots, token func(context.Context, bool) (string, error)) *Client {
+func (b *Backend) client(sendSlots *slots, token func(context.Context, bool) (string, error)) *Client {
 	client := &Client{backend: b, sendSlots: sendSlots, token: token}
 	client.Services = servicesOf(client)
 	return client

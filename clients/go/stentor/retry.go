@@ -1,6 +1,7 @@
 package stentor
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"maps"
@@ -128,7 +129,7 @@ func (c *Client) call(ctx context.Context, path string, class stentorv1.Retry, r
 type policy struct {
 	method      string
 	class       stentorv1.Retry
-	slots       slots
+	slots       *slots
 	wait        time.Duration // how long the request asks the server to wait
 	refusedItem func() *Error // the retryable refusal within a response
 	onDoubt     func()        // runs before a retry if an attempt may have taken effect
@@ -149,16 +150,18 @@ func (c *Client) retry(ctx context.Context, p policy, send func(context.Context,
 		token, failure := failures.token(ctx, limit())
 		if failure == nil {
 			// Long polls would keep the slots from other calls.
-			if p.wait == 0 && !p.slots.acquire(ctx, deadline) {
+			release := func() {}
+			if p.wait == 0 {
+				release = p.slots.acquire(ctx, cmp.Or(c.user, token), deadline)
+			}
+			if release == nil {
 				failure = orCancelled(ctx, &Error{Reason: "UNAVAILABLE", Message: "the call has waited for earlier ones until its timeout", Retryable: true, cause: context.DeadlineExceeded})
 				failure.OutcomeUnknown = isUnknown
 				return failure
 			}
 			gateway, began = b.current.Load(), time.Now()
 			failure = func() *Error {
-				if p.wait == 0 {
-					defer p.slots.release()
-				}
+				defer release()
 				ctx, cancel := context.WithTimeout(ctx, limit())
 				defer cancel()
 				return b.attempt(ctx, p.method, gateway, token, send)

@@ -2,26 +2,57 @@ package stentor
 
 import (
 	"context"
+	"sync"
 	"time"
 )
 
-const maxTransfers = 8
+const (
+	defaultMaxCalls = 100
+	maxTransfers    = 8
+	// A gateway calls the hook for so many senders at once, so a burst that it admits cannot block the hook's own sends here.
+	maxOwnSlots = 512
+)
 
-// slots is a semaphore with an element for each attempt in flight.
-type slots chan struct{}
+// semaphore has an element for each attempt in flight.
+type semaphore chan struct{}
 
-// pools are separate because a send can wait for the application's hook, whose own calls must not queue behind it.
-// Transfers are slow, and must not delay calls.
-type pools struct{ calls, userSends, tokenSends, transfers slots }
-
-func newPools(maxCalls int) pools {
-	return pools{
-		calls: make(slots, maxCalls), userSends: make(slots, maxCalls), tokenSends: make(slots, maxCalls),
-		transfers: make(slots, min(maxCalls, maxTransfers)),
+func (s semaphore) tryAcquire() bool {
+	select {
+	case s <- struct{}{}:
+		return true
+	default:
+		return false
 	}
 }
 
-func (c *Client) slotsOf(path string) slots {
+// slots has shared slots, and one more for each of up to maxOwn senders. An attempt takes whichever is free first.
+type slots struct {
+	shared semaphore
+	maxOwn int
+	mutex  sync.Mutex
+	own    map[string]*ownSlot
+}
+
+type ownSlot struct {
+	semaphore
+	attempts int // those that hold it or wait for it
+}
+
+// pools are separate because a send can wait for the application's hook, whose own calls must not queue behind it.
+// Transfers are slow, and must not delay calls.
+type pools struct{ calls, userSends, tokenSends, transfers *slots }
+
+func newPools(maxCalls, maxOwn int) pools {
+	pool := func(size, maxOwn int) *slots {
+		return &slots{shared: make(semaphore, size), maxOwn: maxOwn, own: map[string]*ownSlot{}}
+	}
+	return pools{
+		calls: pool(maxCalls, 0), userSends: pool(maxCalls, maxOwn), tokenSends: pool(maxCalls, maxOwn),
+		transfers: pool(min(maxCalls, maxTransfers), 0),
+	}
+}
+
+func (c *Client) slotsOf(path string) *slots {
 	switch path {
 	// These can wait for the hook before a send, unless an admin calls them.
 	case "/stentor.v1.Messages/Send", "/stentor.v1.Messages/Edit", "/stentor.v1.Messages/Schedule":
@@ -30,24 +61,55 @@ func (c *Client) slotsOf(path string) slots {
 	return c.backend.pools.calls
 }
 
-// acquire waits for a slot. After true, the caller must call release.
-func (s slots) acquire(ctx context.Context, deadline time.Time) bool {
-	select {
-	case s <- struct{}{}:
-		return true
-	default:
+// acquire waits for a slot. It returns the function that releases it, or nil if the context or the deadline ends first.
+func (s *slots) acquire(ctx context.Context, sender string, deadline time.Time) func() {
+	own, leave := s.ownSlotOf(sender)
+	releaseOwn, releaseShared := func() { <-own; leave() }, func() { <-s.shared }
+	if own.tryAcquire() {
+		return releaseOwn
 	}
+	if s.shared.tryAcquire() {
+		leave()
+		return releaseShared
+	}
+	var release func()
 	select {
-	case s <- struct{}{}:
-		// An attempt without time would only blame the gateway.
-		if time.Now().Before(deadline) {
-			return true
-		}
-		s.release()
+	case own <- struct{}{}:
+		release = releaseOwn
+	case s.shared <- struct{}{}:
+		leave()
+		release = releaseShared
 	case <-ctx.Done():
+		leave()
 	case <-time.After(time.Until(deadline)):
+		leave()
 	}
-	return false
+	// An attempt without time would only blame the gateway.
+	if release != nil && !time.Now().Before(deadline) {
+		release()
+		return nil
+	}
+	return release
 }
 
-func (s slots) release() { <-s }
+// ownSlotOf returns nil, which is never free, if too many senders have one. The caller must call leave.
+func (s *slots) ownSlotOf(sender string) (own semaphore, leave func()) {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	slot := s.own[sender]
+	if slot == nil {
+		if len(s.own) >= s.maxOwn {
+			return nil, func() {}
+		}
+		slot = &ownSlot{semaphore: make(semaphore, 1)}
+		s.own[sender] = slot
+	}
+	slot.attempts++
+	return slot.semaphore, func() {
+		s.mutex.Lock()
+		defer s.mutex.Unlock()
+		if slot.attempts--; slot.attempts == 0 {
+			delete(s.own, sender)
+		}
+	}
+}

@@ -16,7 +16,7 @@ from ._async_services import AsyncServices
 from ._attempt import AttemptHook, Headers, traced
 from ._errors import StentorError, token_unavailable
 from ._files import Download, FileRequest, FileResponse, Kind, Upload
-from ._pools import Pool, pool_of, pool_sizes
+from ._pools import MAX_TRANSFERS, Pool, Slots, check_limit, create_pools, pool_of
 from ._positions import (
     ACK_TIMEOUT_S,
     LAST_ACK_TIMEOUT_S,
@@ -48,10 +48,10 @@ _Result = TypeVar("_Result")
 
 
 class _LoopState:
-    def __init__(self, sizes: dict[Pool, int]) -> None:
-        self.slots = {pool: asyncio.Semaphore(size) for pool, size in sizes.items()}
+    def __init__(self, limit: int | None) -> None:
+        self.slots = create_pools(limit)
         # Transfers would fill the default executor, which the application and its token function need.
-        self.transfer_threads = ThreadPoolExecutor(sizes["transfers"], "stentor-transfer")
+        self.transfer_threads = ThreadPoolExecutor(MAX_TRANSFERS, "stentor-transfer")
 
 
 class AsyncBackend:
@@ -65,7 +65,7 @@ class AsyncBackend:
         signer: Signer | None = None,
         timeout: float = 30,
         token_lifetime: float = 300,
-        max_concurrent_calls: int = 100,
+        max_concurrent_calls: int | None = None,
         on_attempt: AttemptHook | None = None,
     ) -> None:
         self._gateways = Gateways(url)
@@ -73,13 +73,13 @@ class AsyncBackend:
         self._signer, self._timeout, self._token_lifetime = signer, timeout, token_lifetime
         self._channels: dict[tuple[asyncio.AbstractEventLoop, Gateway], grpc.aio.Channel] = {}
         self._loops: dict[asyncio.AbstractEventLoop, _LoopState] = {}
-        self._pool_sizes, self._on_attempt = pool_sizes(max_concurrent_calls), on_attempt
+        self._limit, self._on_attempt = check_limit(max_concurrent_calls), on_attempt
         self._is_closed = False
 
     def as_user(self, user: str, device: str = "") -> "AsyncClient":
         """A client with the rights and rates of this user. Only send numbers and device settings need a `device`."""
         return AsyncClient(
-            self, ShortTokens(self._signer, self._token_lifetime, user, device, admin=False), "user_sends"
+            self, ShortTokens(self._signer, self._token_lifetime, user, device, admin=False), "user_sends", user
         )
 
     def as_admin(self, user: str) -> "AsyncClient":
@@ -133,31 +133,31 @@ class AsyncBackend:
             for other in self._loops.copy():
                 if other.is_closed():
                     self._loops.pop(other, None)
-            state = self._loops[loop] = _LoopState(self._pool_sizes)
+            state = self._loops[loop] = _LoopState(self._limit)
         return state
 
     @contextlib.asynccontextmanager
-    async def _slot(self, retries: Retries, pool: Pool) -> AsyncIterator[None]:
-        slots = self._loop_state().slots[pool] if retries.needs_slot else asyncio.Semaphore()
-        try:
-            async with asyncio.timeout(retries.left()):
-                await slots.acquire()
-        except TimeoutError:
-            raise retries.no_slot() from None
-        try:
+    async def _slot(self, retries: Retries, pool: Pool, sender: str) -> AsyncIterator[None]:
+        slots, granted = self._loop_state().slots[pool] if retries.needs_slot else Slots(1), asyncio.Event()
+        with slots.request(sender, granted.set):
+            try:
+                async with asyncio.timeout(retries.left()):
+                    await granted.wait()
+            except TimeoutError:
+                raise retries.no_slot() from None
             # An attempt without time would only blame the gateway.
             if retries.left() <= 0:
                 raise retries.no_slot()
             yield
-        finally:
-            slots.release()
 
 
 class AsyncClient(AsyncServices):
     """`Client` for asyncio. A call whose task is cancelled may still take effect."""
 
-    def __init__(self, backend: AsyncBackend, token: Callable[[bool], str | Awaitable[str]], send_pool: Pool) -> None:
-        self._backend, self._token, self._send_pool = backend, token, send_pool
+    def __init__(
+        self, backend: AsyncBackend, token: Callable[[bool], str | Awaitable[str]], send_pool: Pool, user: str = ""
+    ) -> None:
+        self._backend, self._token, self._send_pool, self._user = backend, token, send_pool, user
 
     async def _next_token(self, failures: Failures, timeout: float) -> str:
         try:
@@ -176,7 +176,7 @@ class AsyncClient(AsyncServices):
             try:
                 # The token comes first, since its function may itself make a call.
                 token = await self._next_token(retries.failures, retries.attempt_timeout)
-                async with self._backend._slot(retries, pool):
+                async with self._backend._slot(retries, pool, self._user or token):
                     gateway = retries.failures.gateway()
                     with traced(self._backend._on_attempt, retries.name, gateway, token) as headers:
                         result = await send(gateway, headers)

@@ -15,7 +15,7 @@ from ._answer import AnswerWriter
 from ._attempt import AttemptHook, Headers, traced
 from ._errors import StentorError, token_unavailable
 from ._files import Download, FileRequest, FileResponse, Kind, Upload
-from ._pools import Pool, pool_of, pool_sizes
+from ._pools import Pool, Slots, check_limit, create_pools, pool_of
 from ._positions import (
     ACK_TIMEOUT_S,
     LAST_ACK_TIMEOUT_S,
@@ -52,11 +52,11 @@ _Result = TypeVar("_Result")
 class _Process:
     """What does not survive a fork: channels, and the locks and slots that other threads held."""
 
-    def __init__(self, sizes: dict[Pool, int]) -> None:
+    def __init__(self, limit: int | None) -> None:
         self.pid = os.getpid()
         self.channels: dict[Gateway, grpc.Channel] = {}
         self.lock = threading.Lock()
-        self.slots = {pool: threading.Semaphore(size) for pool, size in sizes.items()}
+        self.slots = create_pools(limit)
 
 
 class Backend:
@@ -68,8 +68,9 @@ class Backend:
         signer: Needed for `as_user` and `as_admin`.
         timeout: Seconds for a call with all its retries.
         token_lifetime: Seconds for which the tokens of `as_user` and `as_admin` are valid.
-        max_concurrent_calls: Further calls wait for their turn, within their timeout. Sends of `as_user`, sends of
-            `with_token` and file transfers each count apart. Streams and long polls do not count.
+        max_concurrent_calls: Further calls wait for their turn, within their timeout; by default 100. Sends of `as_user`,
+            sends of `with_token` and file transfers each count apart. Streams and long polls do not count. With the
+            default, neither does one send of each of up to 512 senders.
         on_attempt: Runs before each attempt, and can add headers. A function that it returns runs after the attempt,
             with its error or `None`.
     """
@@ -82,19 +83,21 @@ class Backend:
         signer: Signer | None = None,
         timeout: float = 30,
         token_lifetime: float = 300,
-        max_concurrent_calls: int = 100,
+        max_concurrent_calls: int | None = None,
         on_attempt: AttemptHook | None = None,
     ) -> None:
         self._gateways = Gateways(url)
         self._ca = ca.encode() if isinstance(ca, str) else ca
         self._signer, self._timeout, self._token_lifetime = signer, timeout, token_lifetime
-        self._pool_sizes, self._on_attempt = pool_sizes(max_concurrent_calls), on_attempt
-        self._owner = _Process(self._pool_sizes)
+        self._limit, self._on_attempt = check_limit(max_concurrent_calls), on_attempt
+        self._owner = _Process(self._limit)
         self._is_closed = False
 
     def as_user(self, user: str, device: str = "") -> "Client":
         """A client with the rights and rates of this user. Only send numbers and device settings need a `device`."""
-        return Client(self, ShortTokens(self._signer, self._token_lifetime, user, device, admin=False), "user_sends")
+        return Client(
+            self, ShortTokens(self._signer, self._token_lifetime, user, device, admin=False), "user_sends", user
+        )
 
     def as_admin(self, user: str) -> "Client":
         """A client with an admin token. `user` is its name in events and in the audit log."""
@@ -122,7 +125,7 @@ class Backend:
 
     def _process(self) -> _Process:
         if self._owner.pid != os.getpid():
-            self._owner = _Process(self._pool_sizes)
+            self._owner = _Process(self._limit)
         return self._owner
 
     def _check_open(self) -> None:
@@ -145,24 +148,20 @@ class Backend:
             return process.channels[gateway]
 
     @contextlib.contextmanager
-    def _slot(self, retries: Retries, pool: Pool) -> Iterator[None]:
-        slots = self._process().slots[pool] if retries.needs_slot else threading.Semaphore()
-        if not slots.acquire(timeout=min(max(retries.left(), 0), threading.TIMEOUT_MAX)):
-            raise retries.no_slot()
-        try:
+    def _slot(self, retries: Retries, pool: Pool, sender: str) -> Iterator[None]:
+        slots, granted = self._process().slots[pool] if retries.needs_slot else Slots(1), threading.Event()
+        with slots.request(sender, granted.set):
             # An attempt without time would only blame the gateway.
-            if retries.left() <= 0:
+            if not granted.wait(min(max(retries.left(), 0), threading.TIMEOUT_MAX)) or retries.left() <= 0:
                 raise retries.no_slot()
             yield
-        finally:
-            slots.release()
 
 
 class Client(Services):
     """Calls the API with one identity, as in `client.messages.send(v1.Send(...))`. `Backend` makes one."""
 
-    def __init__(self, backend: Backend, token: Callable[[bool], str], send_pool: Pool) -> None:
-        self._backend, self._token, self._send_pool = backend, token, send_pool
+    def __init__(self, backend: Backend, token: Callable[[bool], str], send_pool: Pool, user: str = "") -> None:
+        self._backend, self._token, self._send_pool, self._user = backend, token, send_pool, user
 
     def _next_token(self, failures: Failures) -> str:
         try:
@@ -181,7 +180,7 @@ class Client(Services):
             try:
                 # The token comes first, since its function may itself make a call.
                 token = self._next_token(retries.failures)
-                with self._backend._slot(retries, pool):
+                with self._backend._slot(retries, pool, self._user or token):
                     gateway = retries.failures.gateway()
                     with traced(self._backend._on_attempt, retries.name, gateway, token) as headers:
                         result = send(gateway, headers)

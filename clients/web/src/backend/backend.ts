@@ -12,7 +12,7 @@ import { download, type UploadOptions, upload } from "./files.js";
 import { checkOptions, type Names, type OnUnknown, refuse, warn } from "./options.js";
 import { type Caller, type CallOptions, call, type TokenSource } from "./retry.js";
 import type { Claims, Signer } from "./signer.js";
-import type { Pool } from "./slots.js";
+import { DEFAULT_MAX_CALLS, type Pool } from "./slots.js";
 import { type SubscribeOptions, watchPresence } from "./stream.js";
 import { Subscription } from "./subscription.js";
 import { type AttemptHook, Transport } from "./transport.js";
@@ -34,7 +34,8 @@ export interface BackendOptions {
   tokenLifetimeMs?: number;
   /**
    * Further calls wait for their turn, within their timeout; by default 100. Sends of `asUser`, sends of `withToken` and
-   * file transfers each count apart. Streams and long polls do not count.
+   * file transfers each count apart. Streams and long polls do not count. With `new Backend` and the default, neither does
+   * one send of each of up to 512 senders.
    */
   maxConcurrentCalls?: number;
   /** Adds headers to each attempt, and traces it. */
@@ -65,7 +66,7 @@ const FEED_OPTIONS: Names<LoopOptions> = {
 
 /** Makes a backend that refuses unknown options and request fields with `MALFORMED`. `new Backend` only warns of them. */
 export function createBackend(options: BackendOptions): Backend {
-  return new Backend(options, refuse);
+  return new Backend({ ...options, maxConcurrentCalls: options.maxConcurrentCalls ?? DEFAULT_MAX_CALLS }, refuse);
 }
 
 /** Keeps the connections. Make one for each process, with `createBackend`; clients are cheap. */
@@ -76,7 +77,7 @@ export class Backend {
 
   constructor(options: BackendOptions, onUnknown: OnUnknown = warn) {
     checkOptions("a backend", options, BACKEND_OPTIONS, onUnknown);
-    const { url, ca, maxConcurrentCalls = 100, onAttempt } = options;
+    const { url, ca, maxConcurrentCalls, onAttempt } = options;
     this.#transport = new Transport([url].flat(), ca, maxConcurrentCalls, onAttempt);
     this.#options = { ...options };
     this.#onUnknown = onUnknown;
@@ -102,15 +103,23 @@ export class Backend {
     if (!signer) throw failure("MALFORMED", "acting as a user or an admin needs a `signer`");
     const sign = () => ({ token: signer.sign({ ...claims, lifetimeMs }), renewMs: Date.now() + lifetimeMs / 2 });
     let kept = sign();
-    return this.#client(claims.admin ? "calls" : "userSends", (renew) => {
+    const token: TokenSource = (renew) => {
       if (renew || Date.now() >= kept.renewMs) kept = sign();
       return kept.token;
-    });
+    };
+    return this.#client(claims.admin ? "calls" : "userSends", token, claims.user);
   }
 
-  #client(sendPool: Pool, token: TokenSource): BackendClient {
+  #client(sendPool: Pool, token: TokenSource, user?: string): BackendClient {
     const timeoutMs = this.#options.timeoutMs ?? 30_000;
-    return new BackendClient({ transport: this.#transport, token, timeoutMs, onUnknown: this.#onUnknown, sendPool });
+    return new BackendClient({
+      transport: this.#transport,
+      token,
+      timeoutMs,
+      onUnknown: this.#onUnknown,
+      sendPool,
+      user,
+    });
   }
 }
 

@@ -40,6 +40,8 @@ export interface Caller {
   onUnknown: OnUnknown;
   /** That of this identity's sends and edits. */
   sendPool: Pool;
+  /** Undefined for a token from elsewhere. */
+  user?: string;
 }
 
 interface Policy<Result> extends CallOptions {
@@ -165,10 +167,11 @@ export async function withRetries<Result>(
     try {
       // The token comes first, since its function may itself make a call.
       const token = await within(failures.token(), leftMs(), signal);
-      if (slots && !(await slots.acquire(leftMs(), signal))) break;
+      const release = await slots?.acquire(caller.user ?? token, leftMs(), signal);
+      if (slots && !release) break;
       [gateway, beganAt] = [transport.current, performance.now()];
       const attemptMs = Math.ceil(Math.min(Math.max(timeoutMs / 3, MIN_ATTEMPT_MS) + waitMs, leftMs()));
-      const result = await send({ gateway, token, timeoutMs: attemptMs, signal }).finally(() => slots?.release());
+      const result = await send({ gateway, token, timeoutMs: attemptMs, signal }).finally(release);
       const refused = refusalIn?.(result);
       record(refused);
       if (!refused || !(await waitForRetry(transport, failures.backoffMs(), deadline - timeoutMs / 2, signal)))

@@ -16,51 +16,71 @@ export const HOOKED_METHODS = new Set<DescMethod>([
   Messages.method.schedule,
 ]);
 
+export const DEFAULT_MAX_CALLS = 100;
 const MAX_TRANSFERS = 8;
+/** A gateway calls the hook for so many senders at once, so a burst that it admits cannot block the hook's own sends here. */
+const MAX_OWN_SLOTS = 512;
 
-export function createPools(maxCalls: number): Record<Pool, Slots> {
+/** A given limit is strict. Without one, senders have own slots. */
+export function createPools(limit: number | undefined): Record<Pool, Slots> {
+  const [maxCalls, maxOwn] = limit === undefined ? [DEFAULT_MAX_CALLS, MAX_OWN_SLOTS] : [limit, 0];
   return {
     calls: new Slots(maxCalls),
-    userSends: new Slots(maxCalls),
-    tokenSends: new Slots(maxCalls),
+    userSends: new Slots(maxCalls, maxOwn),
+    tokenSends: new Slots(maxCalls, maxOwn),
     transfers: new Slots(Math.min(maxCalls, MAX_TRANSFERS)),
   };
 }
 
+type Release = () => void;
+/** Waiting attempts, in the order of arrival. Each returns whether it takes the slot. */
+type Queue = Set<(release: Release) => boolean>;
+
+/** Shared slots, and one more for each of up to `maxOwn` senders. An attempt takes whichever is free first. */
 export class Slots {
-  #free: number;
-  /** In the order of arrival. Each returns whether it takes the slot. */
-  readonly #waiting = new Set<() => boolean>();
+  readonly #waiting: Queue = new Set();
+  /** By the senders whose own slot is in use. */
+  readonly #own = new Map<string, Queue>();
 
-  constructor(count: number) {
-    this.#free = count;
-  }
+  constructor(
+    private free: number,
+    private readonly maxOwn = 0,
+  ) {}
 
-  /** Resolves to false if the timeout or the signal comes first. After true, the caller must call `release`. */
-  async acquire(timeoutMs: number, signal?: AbortSignal): Promise<boolean> {
-    if (this.#free > 0) {
-      this.#free--;
-      return true;
+  /** Resolves to the function that releases the slot, or to undefined if the timeout or the signal comes first. */
+  async acquire(sender: string, timeoutMs: number, signal?: AbortSignal): Promise<Release | undefined> {
+    const own = this.#own.get(sender);
+    if (!own && this.#own.size < this.maxOwn) {
+      const queue: Queue = new Set();
+      this.#own.set(sender, queue);
+      return releaseTo(queue, () => this.#own.delete(sender));
+    }
+    if (this.free > 0) {
+      this.free--;
+      return releaseTo(this.#waiting, () => this.free++);
     }
     const deadline = performance.now() + timeoutMs;
     return new Promise((resolve) => {
-      const end = (isGranted: boolean): boolean => {
-        this.#waiting.delete(grant);
+      const end = (release?: Release): boolean => {
+        for (const queue of [this.#waiting, own]) queue?.delete(grant);
         clearTimeout(timer);
         signal?.removeEventListener("abort", giveUp);
-        resolve(isGranted);
-        return isGranted;
+        resolve(release);
+        return !!release;
       };
       // Timers can be late. An attempt without time would only cost a connection.
-      const [grant, giveUp] = [() => end(performance.now() < deadline), () => end(false)];
+      const grant = (release: Release): boolean => end(performance.now() < deadline ? release : undefined);
+      const giveUp = (): boolean => end();
       const timer = setTimeout(giveUp, signal?.aborted ? 0 : timeoutMs);
       signal?.addEventListener("abort", giveUp);
-      this.#waiting.add(grant);
+      for (const queue of [this.#waiting, own]) queue?.add(grant);
     });
   }
+}
 
-  release(): void {
-    for (const grant of this.#waiting) if (grant()) return;
-    this.#free++;
-  }
+function releaseTo(queue: Queue, onIdle: () => void): Release {
+  return function release() {
+    for (const grant of queue) if (grant(release)) return;
+    onIdle();
+  };
 }

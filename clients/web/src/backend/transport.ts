@@ -69,10 +69,10 @@ export class Transport {
   readonly #plain = new PlainAgent({ keepAlive: true, timeout: 5_000 });
   readonly #secure: SecureAgent;
 
-  constructor(urls: string[], ca: string | undefined, maxCalls: number, onAttempt?: AttemptHook) {
+  constructor(urls: string[], ca: string | undefined, maxCalls: number | undefined, onAttempt?: AttemptHook) {
     const bad = urls.find((url) => !/^https?:\/\//.test(url) || !URL.canParse(url));
     if (urls.length === 0 || bad !== undefined) throw failure("MALFORMED", "a gateway's URL is https://HOST:PORT");
-    if (!Number.isInteger(maxCalls) || maxCalls < 1)
+    if (maxCalls !== undefined && (!Number.isInteger(maxCalls) || maxCalls < 1))
       throw failure("MALFORMED", "`maxConcurrentCalls` must be 1 or more");
     this.pools = createPools(maxCalls);
     this.#onAttempt = onAttempt;
