@@ -98,10 +98,31 @@ test("a conversation opens with its messages after reactions, joins and replies 
   const filteredHere = await open({ hides: sdk.isThreadOnly });
   const filtered = await open({ withoutThreadReplies: true });
   const onlyMessages = await open({ withoutThreadReplies: true, messagesOnly: true });
-  expect([filtered.others > 40, onlyMessages.others]).toEqual([true, 0]);
+  expect([filtered.others > 20, onlyMessages.others]).toEqual([true, 0]);
   expect(filtered.bytes).toBeLessThan(filteredHere.bytes / 3);
   expect(onlyMessages.bytes).toBeLessThan(filtered.bytes / 2);
 });
+
+for (const encrypted of [false, true]) {
+  test(`a conversation opens with its messages after 200 ${encrypted ? "encrypted reactions" : "joins"}`, async ({
+    cluster,
+    device,
+  }) => {
+    await setPolicy(cluster, "allow");
+    const [ann, conversation] = [await device(`amy-${encrypted}`), `crowded-${encrypted}`];
+    await ann.create({ conversation, kind: GROUP, encrypted });
+    const sent = await Promise.all(numbered("said", 3).map((words) => ann.send(conversation, words)));
+    const follow = (_: unknown, at: number): Promise<unknown> =>
+      encrypted
+        ? ann.react({ conversation, seq: sent[at % 3]?.seq, reaction: "👍", remove: at % 6 > 2 })
+        : ann.addParticipant({ conversation, user: `u${at}` });
+    await Promise.all(Array.from({ length: 200 }, follow));
+    for (const options of [{}, { messagesOnly: true }]) {
+      const snapshot = await loaded(new sdk.Stores(ann).messages(conversation, options));
+      expect(snapshot().events.filter(sdk.isMessage).map(sdk.text)).toEqual(numbered("said", 3));
+    }
+  });
+}
 
 test("a reader who comes late catches up with an appended answer", async ({ cluster, device, visit }) => {
   const { call } = await new BotWorld(cluster).bot("sage");

@@ -1,8 +1,9 @@
 // What the chat does not use of the SDK: subscriptions, cursors of the application, wrong input, and pages behind TLS.
 
 import { expect } from "@playwright/test";
-import { Client, type ClientOptions, MemoryStore, text } from "../../clients/web/src/node.js";
+import { Client, type ClientOptions, GrowingAnswers, MemoryStore, Timeline, text } from "../../clients/web/src/node.js";
 import { group, Tab, test } from "./support/chat.js";
+import { until } from "./support/cluster.js";
 
 function listening(options: ClientOptions): { client: Client; got: string[] } {
   const [client, got] = [new Client(options), [] as string[]];
@@ -68,4 +69,18 @@ test("the chat works over HTTPS, where WebTransport wins the race", async ({ clu
   await expect(tab.page.getByRole("img", { name: "Sent", exact: true })).toBeVisible();
   // On a busy machine it may miss its head start once.
   await expect.poll(() => tab.page.reload().then(() => tab.route())).toBe("gateway-1 by WebTransport");
+});
+
+test("a closed client leaves no timer that keeps Node running", async ({ cluster }) => {
+  await group(cluster, "fleeting", "script");
+  const timers = (): number => process.getActiveResourcesInfo().filter((kind) => kind === "Timeout").length;
+  const [token, before] = [await cluster.token("script"), timers()];
+  const client = new Client({ url: cluster.url(), token });
+  const [timeline] = [new Timeline(client, "fleeting"), new GrowingAnswers(client)];
+  const shown = new Promise<void>((resolve) => timeline.on("change", () => timeline.events.some(text) && resolve()));
+  await client.send("fleeting", { text: "a", vanishAfterMs: 600_000n, fields: { "stentor.stream": "s" } });
+  await shown;
+  await client.close();
+  // The socket has a timer until it has closed.
+  await until("the timers have ended", () => timers() <= before);
 });

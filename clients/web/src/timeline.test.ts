@@ -139,16 +139,17 @@ test.for<TimelineOptions>([{}, { thread: 1n }, { hides: inRuns }, { messagesOnly
       }
       timeline.retry();
       await conversation.settle();
-      const [all, shown] = [
-        conversation
-          .of(thread)
-          .filter((event) => (messagesOnly ? isMessage(event) : hasLine(event)) && !hides?.(event))
-          .map((event) => line(conversation.whole(event))),
-        timeline.events.map(line),
-      ];
-      const from = timeline.hasNewer ? all.indexOf(shown[0] ?? "") : all.length - shown.length;
-      expect(shown, `seed ${seed}`).toEqual(all.slice(from, from + shown.length));
-      expect(timeline.hasOlder || from <= 0, `seed ${seed}`).toBe(true);
+      const all = conversation
+        .of(thread)
+        .filter((event) => (messagesOnly ? isMessage(event) : hasLine(event)) && !hides?.(event))
+        .map((event) => conversation.whole(event));
+      const { events, hasNewer, hasOlder, upto } = timeline;
+      const reached = all.filter(({ seq }) => !hasNewer || seq <= upto);
+      // Before its first other event, the window can lack those between its messages.
+      const from = events.find((event) => !isMessage(event))?.seq ?? Infinity;
+      const stretch = reached.filter((event) => isMessage(event) || event.seq >= from);
+      expect(events.map(line), `seed ${seed}`).toEqual(stretch.slice(stretch.length - events.length).map(line));
+      expect(hasOlder || events.length === reached.length, `seed ${seed}`).toBe(true);
       timeline.find(1n);
       await conversation.settle();
       expect(line(timeline.find(1n)), `seed ${seed}`).toBe(line(conversation.whole(conversation.log[0] as Event)));
@@ -167,16 +168,37 @@ test.for([false, true])("messages are found behind 40 edits and 40 other events 
   expect(timeline.events.filter(isMessage).map(({ seq }) => seq)).toEqual([2n, 3n, 4n]);
 });
 
-test.for([
-  [0n, 20],
-  [295n, 10],
-])("a load among joins stays near its page size (a message at %s)", async ([at, count]) => {
+/** Messages at the seqs 2 to 4, and joins after them. */
+function withJoins(count: number): Conversation {
   const conversation = new Conversation();
-  for (let seq = 2n; seq <= 300n; seq++)
-    conversation.log.push(create(EventSchema, { seq, kind: seq === at ? EventKind.MESSAGE : undefined }));
-  const timeline = new Timeline(conversation, "c", { pageSize: 10 });
+  for (let seq = 2n; seq <= 4 + count; seq++)
+    conversation.log.push(create(EventSchema, { seq, kind: seq <= 4n ? EventKind.MESSAGE : undefined }));
+  return conversation;
+}
+
+test("the last messages precede 1,000 joins, and older pages bring every join", async () => {
+  const conversation = Object.assign(withJoins(1_000), { streamed: 1_004 });
+  const [history, timeline] = [vi.spyOn(conversation, "history"), new Timeline(conversation, "c")];
   await conversation.settle();
-  expect([timeline.events.length, timeline.hasOlder]).toEqual([count, true]);
+  expect([timeline.events.length, timeline.events.filter(isMessage).length]).toEqual([33, 3]);
+  expect(history.mock.calls.length).toBeLessThanOrEqual(5);
+  const seen = new Set(timeline.events.map(({ seq }) => seq));
+  while (timeline.hasOlder) {
+    await Promise.all([timeline.older(), conversation.settle()]);
+    expect(timeline.events.filter(isMessage).map(({ seq }) => seq)).toEqual([2n, 3n, 4n]);
+    for (const { seq } of timeline.events) seen.add(seq);
+  }
+  expect(seen.size).toBe(1_004);
+});
+
+test("live joins do not push the last messages out of the window", async () => {
+  const conversation = withJoins(200);
+  const joins = conversation.log.splice(4);
+  const timeline = new Timeline(conversation, "c");
+  await conversation.settle();
+  conversation.log.push(...joins);
+  await conversation.settle();
+  expect([timeline.events.length, timeline.events.filter(isMessage).length, timeline.hasOlder]).toEqual([150, 3, true]);
 });
 
 test("a jump that has failed is not made later by itself", async () => {

@@ -1,5 +1,6 @@
 // A window on a conversation or a thread, as a screen shows it: history and live events joined without a gap or a double, with
 // edits, deletions, reactions, pins and votes applied. Its size is bounded: loading at one end drops events at the other.
+// A window of only joins and the like is preceded by the last messages before it, so that a screen is not blank.
 
 import { create } from "@bufbuild/protobuf";
 import type { Client } from "./client.js";
@@ -22,7 +23,7 @@ import { firstSeq, isMessage } from "./wire/record.js";
 export interface TimelineOptions {
   /** Only the replies to this event. */
   thread?: bigint;
-  /** Shown events in one load; 30. If none of them is a message, as after many joins, up to twice as many. */
+  /** Shown events in one load; 30. */
   pageSize?: number;
   /** Events in the window; 150. */
   maxEvents?: number;
@@ -71,7 +72,7 @@ export class Timeline extends Emitter<{ change: [] }> {
   error: StentorError | undefined;
   /** Whether the reader is at the end. Otherwise live events do not push out what they are reading. */
   follows = true;
-  /** The window stands for the seqs from `#from` to `#to`. */
+  /** The window stands for the seqs from `#from` to `#to`. Of earlier ones, `events` can have the last messages. */
   #from = 0n;
   #to = 0n;
   /** Up to here, all changes are in the events that are held. */
@@ -137,7 +138,8 @@ export class Timeline extends Emitter<{ change: [] }> {
       const page = await this.#scan({ beforeSeq });
       if (beforeSeq !== this.#from) return;
       this.#beginWith(page);
-      this.events = [...page.events.filter(this.#isShown), ...this.events];
+      const rest = this.events.filter(({ seq }) => seq >= beforeSeq);
+      this.events = [...this.#preceding, ...page.events.filter(this.#isShown), ...rest];
       const dropped = this.events[this.#options.maxEvents];
       if (!dropped) return;
       this.events = this.events.slice(0, this.#options.maxEvents);
@@ -207,6 +209,8 @@ export class Timeline extends Emitter<{ change: [] }> {
     clearTimeout(this.#vanishTimer);
     if (times.length && this.#stops.length)
       this.#vanishTimer = setTimeout(() => this.#changed(), Math.min(...times, MAX_DELAY_MS));
+    // Messages also vanish from the screen of a closed client, but that must not keep Node running.
+    Object(this.#vanishTimer).unref?.();
     this.emit("change");
   }
 
@@ -228,9 +232,11 @@ export class Timeline extends Emitter<{ change: [] }> {
   /** One hidden range takes the place of the expired events, as in history. A thread has no hidden ranges. */
   #dropExpired(): void {
     const kept = this.events.filter((event) => event.seq >= this.#firstSeq);
+    this.events = kept;
+    if (this.#from > this.#firstSeq) return;
     const to = this.#firstSeq - 1n;
     const expired = create(EventSchema, { seq: to, hidden: { from: 1n, to, reason: HiddenReason.RETENTION } });
-    this.events = this.#options.thread || this.#options.messagesOnly ? kept : [expired, ...kept];
+    if (!this.#options.thread && !this.#options.messagesOnly) this.events = [expired, ...kept];
     [this.#from, this.hasOlder] = [1n, false];
   }
 
@@ -296,7 +302,7 @@ export class Timeline extends Emitter<{ change: [] }> {
 
   /** As `#page`, with the server's filters. An older server and the offline cache return more events than these leave. */
   async #filteredPage(bounds: Bounds): Promise<HistoryResponse> {
-    const { thread, messagesOnly, withoutThreadReplies } = this.#options;
+    const { thread, messagesOnly, withoutThreadReplies } = { ...this.#options, ...bounds };
     if (thread) return this.#page(bounds);
     const page = await this.#page({ ...bounds, folded: !messagesOnly, messagesOnly, withoutThreadReplies });
     if (!messagesOnly) return page;
@@ -307,38 +313,47 @@ export class Timeline extends Emitter<{ change: [] }> {
     return { ...page, events: isForward ? [...page.events, edge] : [edge, ...page.events] };
   }
 
-  /** Reads about `limit` shown events. If none of them is a message, it reads up to twice as many. */
+  /** Reads about `limit` shown events. */
   async #scan(bounds: Bounds): Promise<HistoryResponse> {
     const first = await this.#filteredPage(bounds);
-    const { pageSize, maxEvents } = this.#options;
-    const [isForward, wanted] = [bounds.afterSeq !== undefined, bounds.limit ?? pageSize];
-    const capacity = Math.max(wanted, Math.min(2 * wanted, isForward || bounds.beforeSeq ? maxEvents / 2 : maxEvents));
+    const [isForward, wanted] = [bounds.afterSeq !== undefined, bounds.limit ?? this.#options.pageSize];
     const events: Event[] = [];
-    let [page, limit, shown, messages, more] = [first, wanted, 0, 0, false];
-    let most = wanted;
+    let [page, limit, shown, more] = [first, wanted, 0, false];
     for (let pages = 1; ; pages++) {
       more = page.more;
       for (const event of isForward ? page.events : [...page.events].reverse()) {
         const isShown = this.#isShown(event);
-        if (shown === wanted && !messages) most = capacity;
-        if (isShown && shown >= most) {
+        if (isShown && shown === wanted) {
           more = true;
           break;
         }
         events.push(event);
         shown += Number(isShown);
-        messages += Number(isShown && isMessage(event));
       }
       const edge = events.at(-1);
-      if (!edge || !more || (messages && 2 * shown >= wanted) || shown >= capacity || pages === SCAN.pages) break;
+      if (!edge || !more || 2 * shown >= wanted || pages === SCAN.pages) break;
       if (2 * shown < events.length) limit = Math.min(limit * SCAN.growth, SCAN.events);
       const next = isForward ? { afterSeq: edge.seq, limit } : { beforeSeq: firstSeq(edge), limit };
-      const further = await this.#filteredPage(next).catch(ifNotStored);
+      const further = await this.#filteredPage({ ...bounds, ...next }).catch(ifNotStored);
       if (!further) break;
       page = further;
     }
     this.#noteHidden(events);
     return isForward ? { ...page, events, more } : { ...first, events: events.reverse(), more };
+  }
+
+  /** So many of the last messages stay in `events`, however many other events follow them. */
+  get #keptMessages(): number {
+    return Math.min(this.#options.pageSize, Math.ceil(this.#options.maxEvents / 5));
+  }
+
+  get #preceding(): Event[] {
+    return this.events.filter(({ seq }) => seq < this.#from);
+  }
+
+  async #messagesBefore(beforeSeq: bigint): Promise<Event[]> {
+    const page = await this.#scan({ beforeSeq, messagesOnly: true, limit: this.#keptMessages }).catch(ifNotStored);
+    return page?.events.filter((event) => isMessage(event) && this.#isShown(event)) ?? [];
   }
 
   #noteHidden(events: Event[]): void {
@@ -370,8 +385,11 @@ export class Timeline extends Emitter<{ change: [] }> {
     // Changes to them may have been missed.
     if (this.#seen < this.#head) this.hiddenReplies.clear();
     const page = await this.#scan(bounds);
-    this.events = page.events.filter(this.#isShown);
+    const [shown, from] = [page.events.filter(this.#isShown), page.events[0] ? firstSeq(page.events[0]) : 1n];
+    const isBlank = from > 1n && shown.length > 0 && !this.#options.thread && !shown.some(isMessage);
+    this.events = isBlank ? await this.#messagesBefore(from) : shown;
     this.#beginWith(page);
+    if (isBlank) this.#append(shown);
     this.hasNewer = bounds.beforeSeq !== undefined && bounds.beforeSeq <= page.head;
     this.#to = this.hasNewer ? (page.events.at(-1)?.seq ?? 0n) : page.head;
     if (this.#seen < page.head) this.#found.clear();
@@ -395,9 +413,14 @@ export class Timeline extends Emitter<{ change: [] }> {
 
   #append(events: Event[]): void {
     const all = [...this.events, ...events.filter(this.#isShown)];
-    this.events = all.slice(-this.#options.maxEvents);
-    if (all.length === this.events.length) return;
-    this.#from = firstSeq(this.events[0] as Event);
+    const excess = all.length - this.#options.maxEvents;
+    this.events = all;
+    if (excess <= 0) return;
+    const kept = new Set(all.filter(isMessage).slice(-this.#keptMessages));
+    const lastDropped = all.filter((event) => !kept.has(event))[excess - 1];
+    if (!lastDropped) return;
+    this.events = all.filter((event) => event.seq > lastDropped.seq || kept.has(event));
+    this.#from = max(this.#from, lastDropped.seq + 1n);
     this.hasOlder = true;
   }
 
@@ -483,7 +506,8 @@ export class Timeline extends Emitter<{ change: [] }> {
   /** Reads the window again: only the server knows which reactions, votes and replies were an erased user's. */
   async #recount(): Promise<void> {
     this.#found.clear();
-    const fresh = new Map<bigint, Event>();
+    const preceding = this.#preceding.length ? await this.#messagesBefore(this.#from) : [];
+    const fresh = new Map(preceding.map((event) => [event.seq, event]));
     for (let [afterSeq, more] = [this.#from - 1n, true]; more && afterSeq < this.#to; ) {
       const page = await this.#page({ afterSeq, limit: this.#options.maxEvents });
       for (const event of page.events) if (event.seq <= this.#to && !isChange(event)) fresh.set(event.seq, event);

@@ -85,6 +85,13 @@ test("missed parts are loaded for a subscriber, and a leader without them is ask
   expect(await room.texts()).toEqual([room.held]);
 });
 
+test("a user who may not read the start of an answer sees nothing of it", async () => {
+  const room = new Room();
+  room.store.subscribe(() => {});
+  room.part(8, "89");
+  expect([await room.texts(), room.call.mock.calls.length]).toEqual([[], 1]);
+});
+
 test("an answer ends by its own bot's message or by silence, and a late signal does not revive it", async () => {
   const room = new Room();
   room.whole("a", "One");

@@ -131,7 +131,7 @@ export class GrowingAnswers {
     if (endedStream(message) === undefined && !this.#answers.get(conversation)?.some(isOver)) return;
     const ended = { conversation, message };
     this.#ended.add(ended);
-    setTimeout(() => this.#ended.delete(ended), LATE_MS);
+    Object(setTimeout(() => this.#ended.delete(ended), LATE_MS)).unref?.();
     this.#remove(conversation, isOver);
   }
 
@@ -147,7 +147,8 @@ export class GrowingAnswers {
   #update(conversation: string): void {
     const cell = this.#cells.of(conversation);
     const answers = this.#answers.get(conversation)?.filter(({ value }) => this.#isBot.get(value.bot)) ?? [];
-    const shown = answers.filter(({ length, known }) => length || !known).map(({ value }) => value);
+    // After a catch-up without text, the answer has begun before the user joined.
+    const shown = answers.filter(({ length, known, idleAt }) => length || !(known || idleAt)).map(({ value }) => value);
     cell.set(stable(cell.getSnapshot(), shown));
     for (const answer of cell.isActive ? answers : [])
       if (answer.length < answer.known && answer.idleAt <= Date.now()) void this.#catchUp(conversation, answer);
