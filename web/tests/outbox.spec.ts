@@ -91,6 +91,37 @@ for (const encrypted of [false, true]) {
   });
 }
 
+for (const encrypted of [false, true]) {
+  test(`a pending message is edited${encrypted ? ", encrypted" : ""}`, async ({ cluster }) => {
+    await setPolicy(cluster, "allow");
+    const [conversation, token] = [`pending-${encrypted}`, await cluster.token("pam", `d-${encrypted}`)];
+    const encryption = encrypted && { store: new sdk.MemoryRowStore() };
+    const options = { url: cluster.url(), token, store: new sdk.MemoryStore(), encryption, outbox: sdk.outbox() };
+    let client = new sdk.Client(options);
+    await client.create({ conversation, kind: GROUP, encrypted });
+    const { seq } = await client.send(conversation, "first");
+    client.setPaused(true);
+    const { outgoing } = new sdk.Stores(client);
+    for (const message of ["tpyo", "next", { text: "refused", replyTo: 999n }])
+      client.send(conversation, message).catch(() => {});
+    for (const send of [client.pending[0], client.pending[2]])
+      outgoing.edit({ conversation, text: "typo" }, send).catch(() => {});
+    const shown = outgoing.of(conversation).getSnapshot();
+    expect(shown.slice(-3).map(({ send }) => send.text)).toEqual(["typo", "next", "typo"]);
+    await client.close();
+
+    // This client ends between the message's response and the edit.
+    client = new sdk.Client(options);
+    await new Promise((resolve) => client.on("answered", () => resolve(client.close())));
+    client = new sdk.Client(options);
+    const stores = new sdk.Stores(client);
+    await client.send(conversation, { text: "lsat", clientId: "last" });
+    await stores.outgoing.edit({ conversation, text: "last" }, { clientId: "last" });
+    expect(await log(client, conversation, seq)).toEqual(["typo", "next", "EDIT", "last", "EDIT"]);
+    await client.close();
+  });
+}
+
 test("a client without the outbox leaves a stored change for one that has it", async ({ cluster }) => {
   await setPolicy(cluster, "allow");
   const encryption = { store: new sdk.MemoryRowStore() };
@@ -161,6 +192,26 @@ test("the chat takes the device from a tab without the outbox, and keeps a refus
   await expect(tab.message("many new words")).toHaveCount(0);
 });
 
+test("in the chat, a text waits for a small file and overtakes a large one", async ({ device, visit }) => {
+  const [vic, conversation] = [await device("vic", { encryption: false }), "album"];
+  await vic.create({ conversation, kind: GROUP, participants: ["wes"] });
+  const [tab, { head }] = [await visit("wes", { more: "open=album" }), await vic.show({ conversation })];
+  let release = (): void => {};
+  const released = new Promise<void>((resolve) => (release = resolve));
+  await tab.page.route("**/files", (route) => released.then(() => route.continue()).catch(() => {}));
+  for (const [name, content] of Object.entries({ large: "x".repeat(9 << 20), small: "x" })) {
+    await pick(tab, plain(`${name}.txt`, content));
+    await tab.say(name);
+    await tab.say(`after ${name}`);
+    await expect(tab.message(`after ${name}`)).toBeVisible();
+  }
+  await expect.poll(() => log(vic, conversation, head)).toEqual(["after large"]);
+  release();
+  await expect.poll(() => log(vic, conversation, head)).toHaveLength(4);
+  const others = (await log(vic, conversation, head)).filter((line) => line !== "large+file");
+  expect(others).toEqual(["after large", "small+file", "after small"]);
+});
+
 test("the chat queues an edit, a reaction, a file and a deletion offline, and sends them after a reload", async ({
   cluster,
   device,
@@ -182,7 +233,11 @@ test("the chat queues an edit, a reaction, a file and a deletion offline, and se
   await pick(tab, plain("list.txt", "wood, tea"));
   await tab.say("the list");
   await expect(tab.message("the list").getByRole("button", { name: "Discard" })).toBeVisible();
+  await tab.say("after teh list");
+  await tab.box.press("ArrowUp");
+  await expect(tab.box).toHaveValue("after teh list");
   await tab.say("after the list");
+  await expect(tab.message("after the list").getByRole("button", { name: "Edit" })).toBeVisible();
   await tab.act("doomed", "Delete");
   await tab.button("Delete for everybody").click();
   await expect(tab.message("typo")).toContainText("👍 1");
@@ -195,6 +250,6 @@ test("the chat queues an edit, a reaction, a file and a deletion offline, and se
   const next = await Tab.open(context, `${wire.url}/chat/`);
   await expect
     .poll(() => log(pia, conversation, head))
-    .toEqual(["EDIT", "REACTION_ADDED", "the list+file", "after the list", "DELETED"]);
+    .toEqual(["EDIT", "REACTION_ADDED", "the list+file", "after the list", "EDIT", "DELETED"]);
   await expect(next.message("the list").getByRole("link")).toHaveText(/list.txt/);
 });

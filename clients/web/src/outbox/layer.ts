@@ -10,7 +10,7 @@ import { type Send, SentSchema } from "../gen/stentor/v1/client_pb.js";
 import type { Status } from "../options.js";
 import type { SendAnswer } from "../session/types.js";
 import { ChangeCall } from "./call.js";
-import { type Change, changeOf } from "./changes.js";
+import { type Change, changeOf, withSeqOf } from "./changes.js";
 import { eraseUploads, type Upload, Uploads } from "./uploads.js";
 
 interface Entry {
@@ -108,7 +108,14 @@ class OutboxLayer implements Layer {
     this.#passed.delete(ticket);
     if ("sent" in answer) void this.#uploads.remove(send.files);
     else if (answer.refusal.reason === "UNKNOWN_FILE") void this.#uploads.reset(send.files);
-    (this.#lanes.get(send.conversation) as Lane).passed--;
+    const lane = this.#lanes.get(send.conversation) as Lane;
+    for (const entry of lane.held) {
+      const resolved = "sent" in answer ? withSeqOf(entry.send, send.clientId, answer.sent.seq) : entry.send;
+      // This stores the seq in the same write that removes the message.
+      if (resolved !== entry.send) this.context.stamp({ ...entry, send: resolved }, () => {});
+      entry.send = resolved;
+    }
+    lane.passed--;
     this.#advance(send.conversation);
   }
 

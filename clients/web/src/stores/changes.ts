@@ -10,7 +10,11 @@ const results = new WeakMap<Event, { own: Change[]; changed: Event }>();
 
 /** `event` as it will be after the changes of `user`. It may have their effect already. */
 export function withChanges(event: Event, changes: readonly Change[], user: string): Event {
-  const own = changes.filter(({ request }) => request.seq === event.seq);
+  const own = changes.filter((change) =>
+    change.type === "edit" && change.pending
+      ? change.pending === event.clientId && event.sender === user
+      : change.request.seq === event.seq,
+  );
   if (!own.length) return event;
   const last = results.get(event);
   if (last?.own.length === own.length && own.every((change, at) => change === last.own[at])) return last.changed;

@@ -22,6 +22,9 @@ export function notAmong(outgoing: readonly Outgoing[], events: readonly Event[]
   return outgoing.filter(({ send }) => !arrived.has(send.clientId));
 }
 
+/** The seqs of so many accepted messages are kept, for edits that were begun while they were pending. */
+const MAX_SEQS = 100;
+
 export class OutgoingStore {
   readonly #cells = new Lazy(() => new Cell<readonly Outgoing[]>([]));
   readonly #changes = new Lazy(() => new Cell<readonly Change[]>([]));
@@ -29,6 +32,9 @@ export class OutgoingStore {
   readonly #answered = new Map<string, Outgoing[]>();
   #pending = new Map<string, Outgoing[]>();
   readonly #wrapped = new WeakMap<Send, Outgoing>();
+  /** By conversation and client id. */
+  readonly #seqs = new Map<string, bigint>();
+  readonly #edited = new WeakMap<Outgoing, { edit: Change; shown: Outgoing }>();
   /** The last seq of each stream. */
   readonly #streamed = new Map<string, bigint>();
 
@@ -40,9 +46,12 @@ export class OutgoingStore {
       if (answer instanceof StentorError) {
         const { reason, message, maybeDone } = answer;
         if (!changeOf(send) && reason !== "CANCELLED") this.add({ send, refusal: { reason, message, maybeDone } });
-      } else if (!answer.repeat && answer.seq > (this.#streamed.get(send.conversation) ?? 0n)) {
-        this.add({ send, seq: answer.seq });
+        return;
       }
+      const [oldest = ""] = this.#seqs.set(`${send.conversation} ${send.clientId}`, answer.seq).keys();
+      if (this.#seqs.size > MAX_SEQS) this.#seqs.delete(oldest);
+      if (!answer.repeat && answer.seq > (this.#streamed.get(send.conversation) ?? 0n))
+        this.add({ send, seq: answer.seq });
     });
     this.#readPending();
   }
@@ -57,8 +66,14 @@ export class OutgoingStore {
     return this.#changes.of(conversation);
   }
 
-  /** These three queue the client's call of the same name like a send, and work unbound. They need the option `outbox`. */
-  readonly edit = (request: ChangeFields<"edit">): Promise<Sent> => this.#queue("edit", request);
+  /**
+   * These three queue the client's call of the same name like a send, and work unbound. They need the option `outbox`.
+   * `edit` takes a `pending` message instead of a `seq`.
+   */
+  readonly edit = (request: ChangeFields<"edit">, pending?: Pick<Send, "clientId">): Promise<Sent> => {
+    const seq = pending && this.#seqs.get(`${request.conversation} ${pending.clientId}`);
+    return seq ? this.#queue("edit", { ...request, seq }) : this.#queue("edit", request, pending?.clientId);
+  };
   readonly delete = (request: ChangeFields<"delete">): Promise<Sent> => this.#queue("delete", request);
   readonly react = (request: ChangeFields<"react">): Promise<Sent> => this.#queue("react", request);
 
@@ -73,9 +88,9 @@ export class OutgoingStore {
     this.#keep(send.conversation, (other) => other.send !== send);
   }
 
-  async #queue<Type extends Change["type"]>(type: Type, request: ChangeFields<Type>): Promise<Sent> {
+  async #queue<Type extends Change["type"]>(type: Type, request: ChangeFields<Type>, pending?: string): Promise<Sent> {
     this.client.requireOutbox();
-    return this.client.send(request.conversation ?? "", messageOfChange(type, request));
+    return this.client.send(request.conversation ?? "", messageOfChange(type, request, pending));
   }
 
   #changeOf(send: Send): Change | undefined {
@@ -112,18 +127,24 @@ export class OutgoingStore {
     const sends = new Set(answered.map(({ send }) => send));
     const pending = this.#pending.get(conversation)?.filter(({ send }) => !sends.has(send)) ?? [];
     const all = [...answered, ...pending];
+    const queued = all.flatMap(({ send, refusal }) => (!refusal && this.#changeOf(send)) || []);
+    const messages = all.filter(({ send, refusal }) => refusal || !this.#changeOf(send));
+    const shown = messages.map((outgoing) => this.#withEdit(outgoing, queued));
     const [cell, changes] = [this.#cells.of(conversation), this.#changes.of(conversation)];
-    cell.set(
-      stable(
-        cell.getSnapshot(),
-        all.filter(({ send, refusal }) => refusal || !this.#changeOf(send)),
-      ),
-    );
-    changes.set(
-      stable(
-        changes.getSnapshot(),
-        all.flatMap(({ send, refusal }) => (!refusal && this.#changeOf(send)) || []),
-      ),
-    );
+    cell.set(stable(cell.getSnapshot(), shown));
+    changes.set(stable(changes.getSnapshot(), queued));
+  }
+
+  /** A refused send stays as it is, since its identity dismisses it. */
+  #withEdit(outgoing: Outgoing, changes: Change[]): Outgoing {
+    const { send, refusal } = outgoing;
+    const edit = changes.filter((change) => change.type === "edit" && change.pending === send.clientId).at(-1);
+    if (refusal || edit?.type !== "edit") return outgoing;
+    const last = this.#edited.get(outgoing);
+    if (last?.edit === edit) return last.shown;
+    const { text, body, contentType, entities, fields } = edit.request;
+    const shown = { ...outgoing, send: { ...send, text, body, contentType, entities, fields } };
+    this.#edited.set(outgoing, { edit, shown });
+    return shown;
   }
 }

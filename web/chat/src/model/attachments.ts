@@ -14,6 +14,8 @@ import type { Room, Writing } from "./room.js";
 const FILES_PER_MESSAGE = 10;
 const FILES_PER_TRAY = 50;
 const SMALL_BYTES = 4 << 20;
+/** Later messages wait for files of up to this size in all. An album of photos keeps its place, and a film holds up nothing. */
+const ORDERED_BYTES = 8 << 20;
 
 type Fields = Exclude<Message, string>;
 
@@ -133,6 +135,14 @@ export interface Parcel {
   isQueuing?: boolean;
 }
 
+function holdsLaterMessages({ items }: Parcel): boolean {
+  // A photo shrinks when it is prepared.
+  const sizeOf = ({ prepared, source }: Attached): number =>
+    prepared.value?.content.size ?? (source.type.startsWith("image/") ? 0 : source.size);
+  const bytes = items.reduce((sum, item) => sum + sizeOf(item), 0);
+  return bytes <= ORDERED_BYTES && !items.some(({ problem }) => problem.value);
+}
+
 /** What is attached in one composer. */
 export class Tray {
   readonly items = signal<Attached[]>([]);
@@ -211,7 +221,8 @@ export class Media {
   readonly #trays = new WeakMap<Writing, Tray>();
   readonly #reported = new WeakSet<Parcel>();
   readonly #note = note("parcels");
-  #queued: Promise<void> = Promise.resolve();
+  /** By room, the last of the steps that put its messages into the SDK's outbox, while any is left. */
+  readonly #queues = new Map<Room, Promise<void>>();
 
   constructor(private readonly chat: Chat) {
     this.cache = new FileCache(chat.client);
@@ -233,12 +244,41 @@ export class Media {
   }
 
   post(parcel: Parcel): void {
-    parcel.isQueuing = this.chat.status.peek().state !== "online";
+    const isOffline = this.chat.status.peek().state !== "online";
+    if (isOffline) this.#queueWaiting(parcel.room);
+    parcel.isQueuing = isOffline;
     this.parcels.value = [...this.parcels.value, parcel];
-    if (parcel.isQueuing) this.#queued = this.#queued.then(() => this.#queue(parcel));
+    if (isOffline) this.#inTurn(parcel.room, () => this.#queue(parcel));
   }
 
-  /** Without a connection, the SDK's outbox takes the message with its files. It keeps them over a reload. */
+  sendInOrder(room: Room, message: Message): void {
+    this.#queueWaiting(room);
+    this.#send(room, message);
+  }
+
+  #send(room: Room, message: Message): void {
+    if (this.#queues.has(room)) this.#inTurn(room, () => room.sendNow(message));
+    else room.sendNow(message);
+  }
+
+  #queueWaiting(room: Room): void {
+    const own = this.parcels.peek().filter((parcel) => parcel.room === room);
+    for (const parcel of own) {
+      const { after, isQueuing } = parcel;
+      if (isQueuing || !holdsLaterMessages(parcel) || (after && own.includes(after) && !after.isQueuing)) continue;
+      parcel.isQueuing = true;
+      this.#inTurn(room, () => this.#queue(parcel));
+    }
+  }
+
+  #inTurn(room: Room, step: () => void | Promise<void>): void {
+    const last = (this.#queues.get(room) ?? Promise.resolve()).then(step).finally(() => {
+      if (this.#queues.get(room) === last) this.#queues.delete(room);
+    });
+    this.#queues.set(room, last);
+  }
+
+  /** The SDK's outbox takes the message, and uploads its files from the start. It keeps them and their order over a reload. */
   async #queue(parcel: Parcel): Promise<void> {
     const { room, message, items } = parcel;
     const uploads = await Promise.all(items.map((item) => item.content())).catch(() => undefined);
@@ -247,7 +287,7 @@ export class Media {
     this.parcels.value = this.parcels.value.filter((other) => !isTaken || other !== parcel);
     if (!isTaken) return;
     for (const item of items) item.cancel();
-    room.send(message, uploads);
+    room.sendNow(message, uploads);
   }
 
   /** Takes one file out of a waiting message. Without files the message is not sent, and its caption returns to the composer. */
@@ -273,9 +313,10 @@ export class Media {
         if (this.chat.current.peek() !== room) this.chat.report(t.media.notSentIn(room.title, problem));
       }
       const files = items.flatMap(({ file }) => file.value?.id ?? []);
-      if (parcel.isQueuing || files.length < items.length || (after && all.includes(after))) continue;
+      const isAhead = (other: Parcel): boolean => other === after || (other.room === room && holdsLaterMessages(other));
+      if (parcel.isQueuing || files.length < items.length || all.slice(0, all.indexOf(parcel)).some(isAhead)) continue;
       this.parcels.value = all.filter((other) => other !== parcel);
-      room.send({ ...message, files });
+      this.#send(room, { ...message, files });
       for (const item of items) item.release();
       return;
     }

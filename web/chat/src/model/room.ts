@@ -22,6 +22,7 @@ import {
   withChanges,
 } from "@stentor/client";
 import { isCallDetail } from "../text/calls.js";
+import { mediaOf } from "./attachments.js";
 import { RoomBots } from "./bots.js";
 import type { Chat } from "./chat.js";
 import { coalesce } from "./coalesce.js";
@@ -156,7 +157,12 @@ export class Room {
     for (const stop of this.#holds.splice(0)) stop();
   }
 
-  send(message: Message, attachments?: Upload[]): void {
+  /** Sends behind the messages that wait for small files. */
+  send(message: Message): void {
+    mediaOf(this.chat).sendInOrder(this, message);
+  }
+
+  sendNow(message: Message, attachments?: Upload[]): void {
     if (this.isEncrypted) this.chat.encryption.persist();
     const { client, chat, outcomes } = this;
     let isPending = false;

@@ -30,7 +30,7 @@ export function Composer({ pane }: { pane: Pane }): VNode {
   useTimeline(pane.timeline);
   const keys = useKeys(pane);
   const draft = task?.kind === "edit" ? task.draft : room.writing(pane.thread).draft;
-  const about = task && pane.timeline.find(task.event.seq);
+  const about = task?.event.seq ? pane.timeline.find(task.event.seq) : task?.event;
   // An edit is kept in memory only.
   useEffect(() => markUnsaved(pane.task, task?.kind === "edit"), [pane.task, task]);
   const bar = useWriteBar(room);
@@ -153,8 +153,9 @@ function submit(pane: Pane, draft: Draft): void {
     const clientId = crypto.randomUUID();
     const isKept = (): boolean => room.outcomes.refused.some(({ send }) => send.clientId === clientId);
     // An edit replaces all custom fields. A refused one stays below the messages; one that was never queued returns to the box.
+    const { seq, fields } = task.event;
     room.chat.stores.outgoing
-      .edit({ conversation: room.id, seq: task.event.seq, clientId, fields: task.event.fields, ...words })
+      .edit({ conversation: room.id, seq, clientId, fields, ...words }, seq ? undefined : task.event)
       .catch(() => {
         if (!isKept()) pane.task.value ??= task;
       });

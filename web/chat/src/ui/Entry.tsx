@@ -128,5 +128,7 @@ function fit(box: HTMLTextAreaElement | null): void {
 function editLast(pane: Pane): void {
   const { room, timeline } = pane;
   const event = timeline.events.findLast((event) => event.sender === room.chat.user && isMessage(event) && text(event));
-  if (event) pane.edit(event);
+  const pending = pane.outgoing.findLast(({ send, refusal }) => send.text && !refusal);
+  if (pending) pane.editPending(pending.send);
+  else if (event) pane.edit(event);
 }

@@ -180,7 +180,8 @@ export function Happening({ room, event }: { room: Room; event: Event }): VNode 
 }
 
 /** A send of this device that is no event: not yet, or since it was refused. */
-export function Outgoing({ room, send, refusal }: Outcome & { room: Room }): VNode {
+export function Outgoing({ pane, send, refusal }: Outcome & { pane: Pane }): VNode {
+  const { room } = pane;
   const { kind, contentType, entities, text, body } = shownAs(send);
   const content: Event["content"] = text ? { case: "text", value: text } : { case: "body", value: body };
   const event = create(EventSchema, {
@@ -191,6 +192,8 @@ export function Outgoing({ room, send, refusal }: Outcome & { room: Room }): VNo
     content,
     files: send.files.filter((id) => !isQueuedFile(id)).map((id) => ({ id })),
   });
+  // Online, the button would only flash.
+  const offersEdit = !refusal && text && room.chat.status.value.state !== "online" && forwardedFrom(send) === undefined;
   const again = (): void => {
     room.outcomes.dismiss(send);
     const { $typeName, $unknown, conversation, sendNo, doneNo, clientId, firstTryMs, sentAtMs, ...message } = send;
@@ -204,6 +207,13 @@ export function Outgoing({ room, send, refusal }: Outcome & { room: Room }): VNo
         <Origin room={room} event={send} />
         <Body room={room} event={event} />
         {send.files.some(isQueuedFile) && <QueuedFiles room={room} send={send} isRefused={!!refusal} />}
+        {offersEdit && (
+          <div class="chips">
+            <button type="button" onClick={() => pane.editPending(send)}>
+              {t.controls.edit}
+            </button>
+          </div>
+        )}
         {refusal ? (
           <div class="chips">
             <span role="alert" class="problem">

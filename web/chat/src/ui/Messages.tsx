@@ -1,6 +1,6 @@
 // The scrolling list of a timeline, with the user's sends behind it that are no events yet.
 
-import { type Event, isMessage, isThreadOnly, notAmong, Relation } from "@stentor/client";
+import { type Event, isMessage, Relation } from "@stentor/client";
 import type { VNode } from "preact";
 import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import { useStore } from "../model/mirror.js";
@@ -142,14 +142,12 @@ function rows(pane: Pane, newAfter: bigint | undefined): VNode[] {
   });
 }
 
-function outgoing({ room, timeline, thread }: Pane): VNode[] {
-  return notAmong(room.outcomes.all.value, timeline.events, room.chat.user)
-    .filter(({ send }) => !thread || send.replyTo === thread)
-    .filter(({ send, refusal }) => thread || refusal || !isThreadOnly(send))
+function outgoing(pane: Pane): VNode[] {
+  return pane.outgoing
     .sort((a, b) =>
       a.refusal && b.refusal ? Number(a.send.sentAtMs - b.send.sentAtMs) : Number(!a.refusal) - Number(!b.refusal),
     )
-    .map(({ send, refusal }) => <Outgoing key={send.clientId} room={room} send={send} refusal={refusal} />);
+    .map(({ send, refusal }) => <Outgoing key={send.clientId} pane={pane} send={send} refusal={refusal} />);
 }
 
 /** Offers the way back to unread messages that were never on the screen. */

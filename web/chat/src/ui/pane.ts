@@ -1,10 +1,23 @@
 // What a list of messages and its composer share: of a conversation, or of one of its threads.
 
+import { create } from "@bufbuild/protobuf";
 import { type Signal, signal } from "@preact/signals";
-import { type Event, forwardedFrom, inThread, type Message, type Timeline } from "@stentor/client";
+import {
+  type Event,
+  EventKind,
+  EventSchema,
+  forwardedFrom,
+  inThread,
+  isThreadOnly,
+  type Message,
+  notAmong,
+  type Send,
+  type Timeline,
+} from "@stentor/client";
 import { useLayoutEffect, useReducer } from "preact/hooks";
 import { editDraft } from "../model/compose.js";
 import type { Target } from "../model/links.js";
+import type { Outcome } from "../model/outcomes.js";
 import type { Room, Writing } from "../model/room.js";
 import type { Scheduled } from "../model/scheduled.js";
 import type { Arrival } from "../model/threads.js";
@@ -61,11 +74,25 @@ export class Pane {
     this.arrival = main?.arrival ?? signal({ read: room.unread.read.peek(), mentions: [], threads: new Map() });
   }
 
+  /** The sends that this list shows below its events. */
+  get outgoing(): Outcome[] {
+    const { room, timeline, thread } = this;
+    return notAmong(room.outcomes.all.value, timeline.events, room.chat.user).filter(({ send, refusal }) =>
+      thread ? send.replyTo === thread : refusal || !isThreadOnly(send),
+    );
+  }
+
   edit(loaded: Event): void {
     const event = this.room.changed(loaded);
     // The changed text would stand under its author's name.
     if (forwardedFrom(event) !== undefined || !this.#mayDropEdit()) return;
     this.task.value = { kind: "edit", event, draft: editDraft(this.room, event) };
+  }
+
+  /** The task's event has the send's client id, and no seq. */
+  editPending({ clientId, text, entities, fields }: Send): void {
+    const [sender, content] = [this.room.chat.user, { case: "text", value: text } as const];
+    this.edit(create(EventSchema, { kind: EventKind.MESSAGE, sender, clientId, content, entities, fields }));
   }
 
   reply(event: Event): void {
