@@ -122,10 +122,13 @@ pub(super) async fn an_answer_grows_in_parts_and_a_late_reader_catches_up(scene:
         let pick = |item| if let Incoming::Signal { signal, .. } = item { Some(signal.body) } else { None };
         assert_eq!(next(&reader, pick).await, body);
     }
-    assert_eq!(own.refusal("Bots/AppendText", part(12, "rn")).await, "WORD_BLOCKED");
+    assert_eq!(own.refusal("Bots/AppendText", part(12, "rn it")).await, "WORD_BLOCKED");
+    // A listed word at the end may be the start of a harmless one.
+    assert_eq!(own.call("Bots/AppendText", part(12, "rn")).await["length"], 12);
+    assert_eq!(own.call("Bots/AppendText", part(12, "rning, darn")).await["length"], 19);
     assert_eq!(own.refusal("Bots/AppendText", part(70_000, "x")).await, "BODY_TOO_LARGE");
     let read = json!({ "user": "writer", "stream": "s", "offset": 2 });
-    assert_eq!(ann.call("Bots/GetText", read.clone()).await, json!({ "text": "ce upon da", "length": 12 }));
+    assert_eq!(ann.call("Bots/GetText", read.clone()).await, json!({ "text": "ce upon darning, ", "length": 19 }));
     ann.call("Conversations/AddParticipant", json!({ "user": "fay" })).await;
     assert_eq!(scene.user("fay", "story").call("Bots/GetText", read.clone()).await, json!({}));
     ann.call("Conversations/RemoveParticipant", json!({ "user": "eve" })).await;

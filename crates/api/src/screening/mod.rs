@@ -132,6 +132,20 @@ impl Checks {
         threads.run_sized(owner, text.len(), move || self.check_label("text", &text)).await?
     }
 
+    /// Checks a text that continues. Returns the bytes of its last word if only that word matches, since it may be the start
+    /// of a harmless one.
+    pub(crate) async fn check_unfinished(self: Arc<Self>, owner: &Owner, text: String) -> Result<usize, Refusal> {
+        let (threads, bytes) = (self.node.threads.clone(), text.len());
+        let check = move || {
+            if self.filters.find(&text).is_empty() {
+                return Ok(0);
+            }
+            let finished = text.trim_end_matches(char::is_alphanumeric);
+            self.check_label("text", finished).map(|()| text.len() - finished.len())
+        };
+        threads.run_sized(owner, bytes, check).await?
+    }
+
     /// Applies the word filters, to a large content on another thread.
     async fn filter(&self, user: &str, content: &Content) -> Result<Option<Content>, Refusal> {
         let values = content.fields.values().chain(content.entities.iter().map(|entity| &entity.value));

@@ -195,7 +195,11 @@ impl Handlers {
     }
 
     /// Serves `Bots/AppendText`.
-    pub async fn append_text(&self, claims: &Claims, part: AppendTextRequest) -> Result<AppendTextResponse, Refusal> {
+    pub async fn append_text(
+        &self,
+        claims: &Claims,
+        mut part: AppendTextRequest,
+    ) -> Result<AppendTextResponse, Refusal> {
         self.bot_of(claims)?;
         self.check_level(LEVEL_6)?;
         check_stream(&part.stream)?;
@@ -209,7 +213,11 @@ impl Handlers {
         self.reachable_bot(claims, (&part.conversation, claims.user.as_str()), BotCheck::Send).await?;
         if let Some(checks) = self.checks(claims) {
             let text = self.text_before(claims, &part).await? + &part.text;
-            checks.check_text(&crate::queue_owner(claims), text).await?;
+            let withheld = checks.check_unfinished(&crate::queue_owner(claims), text).await?;
+            part.text.truncate(part.text.len().saturating_sub(withheld));
+            if withheld > 0 && part.text.is_empty() {
+                return Ok(AppendTextResponse { length: part.offset });
+            }
         }
         self.query::<bots::AppendText>(claims, &part.conversation, &part).await
     }
