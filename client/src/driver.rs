@@ -154,7 +154,7 @@ impl Driver {
         link.reader.set_max_frame_bytes(limits::MAX_CLIENT_FRAME_BYTES);
         self.session.connected(self.now(), token, &self.nonce);
         if link.is_websocket() {
-            self.session.shorten_timeouts();
+            self.session.shorten_timeouts(self.saves_battery);
         }
     }
 

@@ -43,6 +43,8 @@ use crate::limits;
 
 /// What [`DeviceSession::shorten_timeouts`] uses for `ping_busy_ms` and `silent_ms`.
 const SHORT_TIMEOUTS_MS: (u64, u64) = (1_500, 6_000);
+/// The same for a phone. They outlast a stall of the radio, and end within 5 s.
+const PHONE_TIMEOUTS_MS: (u64, u64) = (1_000, 3_700);
 /// A pong that takes this long with the default timeouts might have missed the short ones.
 const SLOW_PONG_MS: u64 = 2_500;
 
@@ -215,7 +217,7 @@ struct Times {
     heard: u64,
     pinged: Option<u64>,
     /// See [`DeviceSession::shorten_timeouts`].
-    are_short: bool,
+    short_timeouts_ms: Option<(u64, u64)>,
     answered: u64,
     /// The first request since the last incoming frame.
     requested: Option<u64>,

@@ -54,7 +54,7 @@ impl<S, R> DeviceSession<S, R> {
         self.moved.clear();
         (self.in_flight, self.stuck) = (0, 0);
         (self.times.away, self.times.leave, self.times.leaving) = (None, None, false);
-        (self.times.moves_due, self.times.room, self.times.are_short) = (None, None, false);
+        (self.times.moves_due, self.times.room, self.times.short_timeouts_ms) = (None, None, None);
         for conversation in self.conversations.values_mut() {
             (conversation.is_ready, conversation.streamed, conversation.question) = (false, false, Question::None);
             (conversation.stuck, conversation.wakes_at) = (false, 0);
@@ -359,18 +359,16 @@ impl<S, R> DeviceSession<S, R> {
     }
 
     /// Detects a hung gateway sooner on the current connection, whose transport has no probe for a [`super::Vigil`].
-    pub fn shorten_timeouts(&mut self) {
-        self.times.are_short = true;
+    pub fn shorten_timeouts(&mut self, is_phone: bool) {
+        self.times.short_timeouts_ms = Some(if is_phone { super::PHONE_TIMEOUTS_MS } else { super::SHORT_TIMEOUTS_MS });
     }
 
     /// The time until a ping while a response is awaited, and the ping's timeout. A recent silence may have come from a
     /// long frame on a slow link, which needs the full time.
     fn timeouts_ms(&self) -> (u64, u64) {
         const RECENT_MS: u64 = 60_000;
-        match self.times.are_short && self.long_silence_at.is_none_or(|at| self.times.heard >= at + RECENT_MS) {
-            true => super::SHORT_TIMEOUTS_MS,
-            false => (self.config.ping_busy_ms, self.config.silent_ms),
-        }
+        let is_steady = self.long_silence_at.is_none_or(|at| self.times.heard >= at + RECENT_MS);
+        self.times.short_timeouts_ms.filter(|_| is_steady).unwrap_or((self.config.ping_busy_ms, self.config.silent_ms))
     }
 
     fn ping_at(&self) -> u64 {

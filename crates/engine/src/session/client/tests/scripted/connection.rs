@@ -202,10 +202,12 @@ fn frames_in_the_wrong_state_and_unknown_versions_are_violations() {
 fn short_timeouts_are_suspended_for_a_minute_after_a_timeout() {
     let mut device = device();
     device.send(0, &id("c"), text("a"), "a").unwrap();
-    for (begin, timeout) in [(0, 7_500), (8_000, 15_000), (83_000, 7_500)] {
+    for (begin, is_phone, timeout) in
+        [(0, false, 7_500), (8_000, true, 15_000), (83_000, false, 7_500), (160_000, true, 4_700)]
+    {
         open(&mut device, begin);
-        device.shorten_timeouts();
-        let end = (begin..begin + 20_000).step_by(500).find(|now| device.tick(*now) == Err(Violation::Silent));
+        device.shorten_timeouts(is_phone);
+        let end = (begin..begin + 20_000).step_by(100).find(|now| device.tick(*now) == Err(Violation::Silent));
         assert_eq!(end, Some(begin + timeout));
         device.disconnected();
     }
@@ -214,11 +216,11 @@ fn short_timeouts_are_suspended_for_a_minute_after_a_timeout() {
 #[test]
 fn a_link_that_stays_slow_times_out_only_once() {
     let (mut device, _) = sending(0, &["a"]);
-    device.shorten_timeouts();
+    device.shorten_timeouts(false);
     assert_eq!((device.tick(1_500), device.tick(7_500)), (Ok(()), Err(Violation::Silent)));
     device.disconnected();
     open(&mut device, 12_000);
-    device.shorten_timeouts();
+    device.shorten_timeouts(false);
     // Only a question waits, which has no timeout of its own.
     device.send(12_000, &id("d"), text("b"), "b").unwrap();
     written(&mut device, 12_000);
