@@ -24,7 +24,7 @@ pub struct TimelineOptions {
     pub page_size: u32,
     /// The items in the window, by default 150.
     pub max_items: usize,
-    /// A load counts only messages, so that joins cannot fill it, and the server leaves out reactions and edits, whose effect
+    /// A load counts only messages and shortens long runs of joins. The server leaves out reactions and edits, whose effect
     /// the messages show. Set it for a screen.
     pub folded: bool,
     /// With `folded`, and without `thread`: leaves out the replies that stay in their thread.
@@ -39,6 +39,8 @@ impl Default for TimelineOptions {
 
 /// One load reads at most this many pages, each larger than the last, past events that have no line of their own.
 const SCAN_PAGES: u32 = 5;
+/// The joins and departures in a row that a folded page keeps.
+const RUN_LINES: usize = 20;
 
 /// A window on a conversation or a thread; see [`Client::timeline`].
 ///
@@ -334,6 +336,9 @@ impl Timeline {
         let mut page = Page::of(response, crc, after, of.thread.is_none())?;
         // The store and an older server return them anyway, and no server knows the fields of an encrypted reply.
         page.lines.retain(|line| !of.without_thread_replies || !line.stays_in_thread());
+        if of.folded {
+            page.shorten_runs(RUN_LINES);
+        }
         Ok(page)
     }
 }

@@ -160,7 +160,7 @@ async fn a_new_device_skips_the_history_and_a_known_one_a_long_backlog() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_screen_has_its_messages_after_40_reactions_edits_replies_and_joins_also_offline() {
+async fn a_screen_has_its_messages_after_many_reactions_edits_replies_and_joins_also_offline() {
     let cluster = cluster();
     let bob = cluster.client("bob", "desk").connect().await.unwrap();
     let (id, last) = group(&bob, "noisy", ["one", "two", "three"].map(String::from)).await;
@@ -173,7 +173,7 @@ async fn a_screen_has_its_messages_after_40_reactions_edits_replies_and_joins_al
         let (reply, only) = (SendOptions { reply_to: Some(last), ..Default::default() }, Extras::default());
         bob.send_with_extras(&id, Message::text("aside"), reply, only.field("stentor.thread", "only")).await.unwrap();
     }
-    for n in 0..40 {
+    for n in 0..160 {
         let mut add = rpc::ParticipantRequest::default();
         (add.conversation, add.user) = (id.to_string(), format!("fan{n}"));
         bob.call::<conversations::AddParticipant>(add).await.unwrap();

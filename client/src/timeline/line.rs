@@ -79,6 +79,10 @@ impl Line {
         self.event().is_some_and(|event| matches!(event.kind, EventKind::Message | EventKind::Action))
     }
 
+    pub(super) fn is_membership(&self) -> bool {
+        self.event().is_some_and(|it| matches!(it.kind, EventKind::ParticipantAdded | EventKind::ParticipantRemoved))
+    }
+
     /// Whether it is a reply that only its thread shows. A deletion removes the field, so the client id has a mark too.
     pub(super) fn stays_in_thread(&self) -> bool {
         self.event().filter(|event| matches!(event.about, Some(About::Reply(_)))).is_some_and(|reply| {

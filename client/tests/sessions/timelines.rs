@@ -37,5 +37,5 @@ async fn a_folded_timeline_reads_on_until_it_has_messages() {
         loaded = timeline.latest() => loaded.unwrap(),
         () = serve => panic!("another request"),
     }
-    assert!(timeline.items().len() == 43 && timeline.get(Seq(1)).is_some() && !timeline.has_older());
+    assert!(timeline.items().len() == 3 + 20 && timeline.get(Seq(1)).is_some() && !timeline.has_older());
 }
