@@ -24,6 +24,8 @@ PAGE, ROUNDS, PAGES_PER_ROUND = 50, 5, 20
 PENDING = 'stentor_broker_task_backlog{kind="outbox"}', "stentor_store_dirty_rows_bytes"
 # Idle nodes use less than this share of a core.
 IDLE_CPU = 0.05
+# Only a scan of one value's index entries shows that the page is empty, so this case has no limit.
+DISJOINT = "two common values that no ticket has together"
 FILTERS = {
     "a common value": {"status": "open"},
     "two common values": {"status": "open", "team": "team-2"},
@@ -31,6 +33,7 @@ FILTERS = {
     "a rare value": {"priority": "urgent"},
     "a common and a rare value": {"channel": "mail", "priority": "urgent"},
     "a value that no ticket has": {"status": "lost"},
+    DISJOINT: {"status": "open", "resolution": "solved"},
 }
 
 
@@ -38,6 +41,7 @@ def fields_of(number: int) -> dict[str, str]:
     return {
         "channel": "mail",
         "priority": "urgent" if number < URGENT else "normal",
+        "resolution": "solved" if number % 3 == 2 else "none",
         "status": ("open", "pending", "closed")[number % 3],
         "team": f"team-{number % 5}",
     }
@@ -116,7 +120,8 @@ def main() -> int:
                 settle(cluster)
                 figures.append({name: measure(cluster, size, fields) for name, fields in FILTERS.items()})
         few, many = figures
-        rows = [Row(f"{name}: CPU ms", many[name][0], few[name][0], most=2) for name in FILTERS]
+        limits = {name: None if name == DISJOINT else 2 for name in FILTERS}
+        rows = [Row(f"{name}: CPU ms", many[name][0], few[name][0], most=limits[name]) for name in FILTERS]
         rows += [Row(f"{name}: median ms", many[name][1], few[name][1]) for name in FILTERS]
         results.table("a page with", rows, (f"{sizes[0]:,} tickets", f"{sizes[1]:,} tickets"))
 

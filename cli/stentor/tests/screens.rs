@@ -73,7 +73,7 @@ async fn tickets(admin: &Way, fields: Value) -> Result<Vec<usize>, String> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn fields_find_their_conversations_through_changes_a_restart_and_a_split() {
+async fn fields_find_their_conversations_through_changes_a_restart_a_split_and_a_restore() {
     const TICKETS: usize = 450;
     let cluster = Processes::up(1, 1);
     let admin = way(&cluster, cluster.admin_token());
@@ -117,4 +117,11 @@ async fn fields_find_their_conversations_through_changes_a_restart_and_a_split()
         let listed = ann.call("Conversations/List", &request).await.unwrap();
         assert_eq!(listed["conversations"][0]["details"]["fields"]["no"], no);
     }
+
+    let (place, restored) = (cluster.dir.join("backup"), Processes::up(1, 1));
+    cluster.run_line(&format!("admin backup create {}", place.display())).well();
+    let admin = way(&restored, restored.admin_token());
+    until("level 6", async || tickets(&admin, filter.clone()).await.is_ok()).await;
+    restored.run_line(&format!("admin restore {}", place.display())).well();
+    assert_eq!(tickets(&admin, filter).await.unwrap(), open_red, "after a restore");
 }
