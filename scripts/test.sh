@@ -63,6 +63,7 @@ builds_and_lints() {
   nice -n 19 scripts/cargo.sh test --doc || status=1
   nice -n 19 scripts/cargo.sh test --quiet --test cli -- --ignored --exact api::cases::write_table >/dev/null || status=1
   nice -n 19 tests/phones.sh kotlin >/dev/null || status=1
+  nice -n 19 tests/devices.sh build || status=1
   nice -n 19 scripts/verify.sh without-clippy || status=1
   return "$status"
 }
@@ -91,6 +92,7 @@ sdks_and_deploy_files() {
   local job=$!
   stage "uploads and downloads" tests/files.sh --small
   stage "backend SDKs" tests/backends.sh test
+  stage "device SDKs" tests/devices.sh test
   stage "OpenID Connect" tests/oidc.sh
   stage "released programs" tests/released.sh
   stage TypeScript scripts/web.sh unit
@@ -128,6 +130,7 @@ test_all() {
   # With these paths, no client test waits for Cargo's lock.
   export STENTOR_BIN=${STENTOR_BIN:-$CARGO_TARGET_DIR/debug/stentor} STENTOR_CASES=$CARGO_TARGET_DIR/tmp/cases.json
   export STENTOR_FFI=${STENTOR_FFI:-$CARGO_TARGET_DIR/debug/libstentor_ffi.so}
+  export STENTOR_RUST_DRIVER=$CARGO_TARGET_DIR/debug/examples/rust-driver
   sdks_and_deploy_files
   join_job "rest of Clippy" "$clippy_job" "$clippy"
   stage browser scripts/web.sh test

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs the device SDKs into empty projects, with the manual's example and the checks.
 #   kotlin  builds that project, and prints its class path for web/tests/phones.spec.ts
-#   swift   builds and runs it in a Debian 13 root; it needs root
+#   swift   builds and runs it in a Debian 13 root, with the scenarios of tests/devices; it needs root
 #   battery counts the packets of an idle and of a paused Kotlin client
 #   android runs the API-level check, R8 and Robolectric on the Kotlin SDK
 #   targets type-checks the native library for Android and iOS; it needs micromamba and Clang
@@ -37,11 +37,10 @@ kotlin() {
 root=$cache/swift-6.0.3
 
 # Runs a command in the Debian root. Its mounts end with it.
-in_root() {
-  # shellcheck disable=SC2016 # for the inner shell
-  unshare --mount sh -c 'mount -t proc proc "$0/proc" && mount --bind "$1" "$0/mnt" && shift && exec chroot "$0" "$@"' \
-    "$root" "$scratch" env --chdir=/mnt PATH=/usr/bin:/usr/sbin:/usr/libexec/swift/bin HOME=/root LC_ALL=C.UTF-8 "$@"
-}
+# shellcheck disable=SC2016 # for the inner shell
+enter_root=(unshare --mount sh -c 'mount -t proc proc "$0/proc" && mount --bind "$1" "$0/mnt" && shift && exec chroot "$0" "$@"'
+  "$root" "$scratch" env --chdir=/mnt PATH=/usr/bin:/usr/sbin:/usr/libexec/swift/bin HOME=/root LC_ALL=C.UTF-8)
+in_root() { "${enter_root[@]}" "$@"; }
 
 # Debian 12 has no Swift compiler.
 install_swift() {
@@ -172,6 +171,9 @@ swift() {
   done
   for user in carol dave; do settings+=("TOKEN_$user=$("$stentor" token --user "$user" --device phone)"); done
   step "Swift checks" in_root env "${settings[@]}" timeout 180 consumer/.build/debug/Checks
+  step "scenarios of the Swift SDK" env PYTHONPATH=tests "STENTOR_BIN=$stentor" "DRIVERS_DIR=$scratch" \
+    "DRIVER_SWIFT=${enter_root[*]@Q} consumer/.build/debug/Driver" \
+    "$(scripts/python.sh)" -m pytest -q --tb=short -p no:cacheprovider tests/devices
 }
 
 case ${1:-}:$# in

@@ -4,7 +4,6 @@ import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
@@ -14,7 +13,6 @@ import { byHttp, runCases } from "./support/cases.js";
 import { Cluster } from "./support/cluster.js";
 import { documented, ROOT } from "./support/docs.js";
 import { openPage, setPolicy, test, textsIn } from "./support/encrypted.js";
-import { listen } from "./support/loopback.js";
 import { editions } from "./support/released.js";
 
 let cluster: Cluster;
@@ -40,7 +38,6 @@ interface Program {
   line(): Promise<string>;
   /** Ends its input, and expects it to exit by itself without an error. */
   finished(): Promise<void>;
-  kill(): Promise<void>;
 }
 
 /** Starts a JVM with a token for each `user_device`. */
@@ -70,15 +67,11 @@ async function java(main: string[], devices: string[], more: Record<string, stri
       child.stdin.end();
       expect((await closed)[0], errors).toBe(0);
     },
-    async kill() {
-      child.kill("SIGKILL");
-      await closed;
-    },
   };
 }
 
-function scenario(name: string, devices: string[], env?: Record<string, string>): Promise<Program> {
-  return java(["checks.MainKt", name], devices, env);
+function scenario(name: string, devices: string[]): Promise<Program> {
+  return java(["checks.MainKt", name], devices);
 }
 
 test("the documented example runs as printed", async () => {
@@ -128,29 +121,6 @@ test("two users do the daily work", async () => {
 
 test("bad input, throwing callbacks and calls after close give typed errors", async () => {
   await (await scenario("misuse", ["erin_phone", "fred_phone"])).finished();
-});
-
-test("100 sends that are queued offline survive two kills, and arrive once and in order", async () => {
-  const old = ["old 1", "old 2", "old 3"];
-  await cluster.run("conversation", "create", "--id=trip", "--participant=olga", "--user=pete");
-  await cluster.send("pete", "trip", old);
-  await (await scenario("online", ["olga_phone"])).finished();
-
-  const dead = createServer((socket) => socket.destroy()).unref();
-  const offline = await scenario("offline", [], { GATEWAY: `wss://127.0.0.1:${await listen(dead)}` });
-  expect(await offline.line()).toBe("queued");
-  await offline.kill();
-  dead.close();
-
-  const sending = await scenario("drain", ["olga_phone"]);
-  expect(await sending.line()).toBe("sending");
-  await sending.kill();
-  await (await scenario("drain", ["olga_phone"])).finished();
-
-  const request = { conversation: "trip", messagesOnly: true, linearizable: true, limit: 250 };
-  const page = await byHttp(cluster, await cluster.token("pete"), "Messages/History", request);
-  const texts = (page as { events: { text: string }[] }).events.map(({ text }) => text);
-  expect(texts).toEqual([...old, ...Array.from({ length: 100 }, (_, index) => `queued ${index + 1}`)]);
 });
 
 // These come last, because they set the app's policy.

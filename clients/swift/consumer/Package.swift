@@ -3,7 +3,7 @@
 
 import PackageDescription
 
-let programs = ["Example", "Example_465fcf0", "Checks"]
+let programs = ["Example", "Example_465fcf0", "Checks", "Driver"]
 
 let package = Package(
   name: "Consumer",

@@ -36,6 +36,7 @@ suspend fun daily() = open("clara_phone").use { clara ->
         signals(clara, dora, tea)
         files(clara, dora, tea)
         paging(clara, dora, tea)
+        offline(clara, tea)
         leaving(clara, dora, tea)
     }
 }
@@ -60,7 +61,6 @@ private suspend fun messages(clara: StentorClient, dora: StentorClient, tea: Str
     view.states.until("removal") { it.events.last().reactions.isEmpty() }
 
     dora.send(tea, Message("a reply", replyTo = seq))
-    dora.timeline(tea, thread = seq).use { thread -> thread.states.until("thread") { it.texts == listOf("a reply") } }
     clara.delete(tea, seq)
     same(view.states.until("deletion") { state -> state.events.any { it.deleted } }.texts, listOf("", "a reply"))
 }
@@ -154,6 +154,21 @@ private suspend fun paging(clara: StentorClient, dora: StentorClient, tea: Strin
         view.states.until("middle") { it.hasNewer && texts.first() in it.texts }
         view.loadNewer()
         view.states.until("end") { !it.hasNewer }
+    }
+}
+
+private suspend fun offline(clara: StentorClient, tea: String) {
+    val (seq) = clara.send(tea, Message("unread"))
+    open("dora_tablet").use { tablet ->
+        tablet.timeline(tea).use { view -> view.states.until("message") { "unread" in it.texts } }
+        tablet.inbox().until("count") { it.unreadMessages > 0 }
+    }
+    StentorClient.open(options("dora_tablet").copy(requestTimeoutMs = 300)) { error("no network") }.use { tablet ->
+        same(tablet.identity?.user, "dora")
+        check(refused("OUTCOME_UNKNOWN") { tablet.react(tea, seq, "👍") }.outcomeUnknown)
+        tablet.read(tea, seq)
+        tablet.inbox().until("read") { it.unreadMessages == 0 }
+        check(tablet.cancelSend(tablet.enqueue(tea, Message("regretted"))))
     }
 }
 

@@ -63,14 +63,12 @@ suspend fun calls() = open("ann_kotlin").use { client ->
 fun main(arguments: Array<String>): Unit = runBlocking {
     when (arguments.single()) {
         "calls" -> calls()
+        "driver" -> driver()
         "daily" -> daily()
         "misuse" -> misuse()
         "encrypted" -> encrypted()
         "app" -> app()
         "battery" -> battery()
-        "online" -> online()
-        "offline" -> offline()
-        "drain" -> drain()
         else -> error("no such scenario")
     }
 }
