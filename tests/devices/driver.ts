@@ -86,7 +86,11 @@ function commandsOf(client: sdk.Client): Commands {
         ({ id, unread, lastMessage }) => `${id} ${unread} ${lastMessage ? sdk.text(lastMessage) : ""}`,
       ),
     show(id, thread) {
-      timeline = new sdk.Timeline(client, id, thread ? { thread: BigInt(thread) } : { withoutThreadReplies: true });
+      timeline = new sdk.Timeline(
+        client,
+        id,
+        thread ? { thread: BigInt(thread) } : { withoutThreadReplies: true, shortenRuns: true },
+      );
     },
     async watch(id) {
       timeline = await sdk.LiveRoom.open(client, id);

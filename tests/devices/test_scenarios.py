@@ -31,23 +31,21 @@ def changes(peer, chat, after):
 
 
 def test_killed_gateway(cluster, ann, bob, chat):
-    """sends and events arrive once and in order, also when the gateway is killed"""
+    """sends and events arrive once and in order, also when the gateway is killed and restarted"""
     ann.open("gateway-2")
     texts = numbered("ann", 40)
     for text in texts[:20]:
         ann("enqueue", chat, text)
     os.kill(cluster.node("gateway-2")["pid"], signal.SIGKILL)
-    try:
-        for text in texts[20:]:
-            ann("enqueue", chat, text)
-            bob.say(chat, "bob")
-        ann("send", chat, "last")
-        stored = bob.texts(chat)
-        assert [text for text in stored if text != "bob"] == [*texts, "last"]
-        becomes(ann.received, stored)
-        assert ann("log").count("online") > 1
-    finally:
-        cluster.run("cluster", "start", "gateway-2")
+    for text in texts[20:]:
+        ann("enqueue", chat, text)
+        bob.say(chat, "bob")
+    cluster.run("cluster", "start", "gateway-2")
+    ann("send", chat, "last")
+    stored = bob.texts(chat)
+    assert [text for text in stored if text != "bob"] == [*texts, "last"]
+    becomes(ann.received, stored)
+    assert ann("log").count("online") > 1
 
 
 def test_refusal(ann, bob, chat):
