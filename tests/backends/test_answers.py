@@ -25,12 +25,12 @@ def parts_of(reader):
 class Answer:
     """A bot's answer to ann, who follows the conversation."""
 
-    def __init__(self, sdk, closing):
+    def __init__(self, sdk, closing, **options):
         self.sdk, (self.bot, token) = sdk, sdk.bot()
         self.group = sdk.group("ann", self.bot)
         self.reader, self.writer = closing(Driver(sdk.language)), closing(Driver(sdk.language))
         self.reader.begin("subscribe", request={"conversation": self.group, "withSignals": True}, **sdk.command())
-        self.command = sdk.command({"token": token})
+        self.command = sdk.command({"token": token}, **options)
         self.run("answer", request={"conversation": self.group, "fields": {"model": "m"}})
         self.reader.read_until(lambda: any("upToDate" in item for item in self.reader.items))
 
@@ -71,13 +71,19 @@ def test_an_answer_grows_in_few_parts_and_ends_as_a_message(sdk, closing):
 
 def test_a_word_that_a_filter_withholds_comes_with_the_next_part(sdk, closing):
     sdk = Sdk(sdk.cluster, sdk.language, sdk.driver)
-    answer = Answer(sdk, closing)
+    answer, other = Answer(sdk, closing, headers={"x-test": "1"}), Answer(sdk, closing)
     sdk.admin("Admin/PutWordFilter", filter={"name": "rude", "words": ["darn"]})
     probe, token = {"conversation": answer.group, "text": "darn"}, sdk.token("ann")
     sdk.cluster.everywhere(lambda gateway: sdk.cluster.http(token, "Messages/Send", probe, gateway) == "WORD_BLOCKED")
     answer.run("write", text="she is darn")
     stream = answer.parts(1)[0][1]
     until(lambda: answer.held(stream) == "she is ")
+    # The waiting writer repeats nothing, while another one sends 8 parts.
+    for length in range(1, 9):
+        other.run("write", text=".")
+        other.parts(length)
+    answer.run("write", text="")
+    assert 1 <= len(answer.writer.attempts) <= 3
     answer.run("write", text="ing socks")
     assert b"".join(text for _, _, text in answer.parts(20)) == b"she is darning socks"
     assert (answer.end()["text"], answer.writer.recovered) == ("she is darning socks", [])

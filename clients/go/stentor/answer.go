@@ -38,6 +38,8 @@ type AnswerWriter struct {
 	text                 []byte
 	sent                 int // the bytes that the conversation's leader holds
 	isSending, isRefused bool
+	// The text's length at the last part, and at the last one that a word filter withheld until more text follows.
+	askedAt, withheldAt int
 }
 
 // StreamAnswer begins an answer that readers see while it grows. The message that ends it has the fields of message.
@@ -96,6 +98,9 @@ func (w *AnswerWriter) sendParts() {
 		var failure Error
 		w.mutex.Lock()
 		if err == nil {
+			if response.Length == part.Offset {
+				w.withheldAt = w.askedAt
+			}
 			w.sent = min(int(response.Length), len(w.text))
 		} else {
 			failure = *errorOf(err, false)
@@ -119,7 +124,8 @@ func (w *AnswerWriter) nextPart() *stentorv1.AppendTextRequest {
 			text = text[:start]
 		}
 	}
-	if len(text) == 0 || w.isRefused || w.ended.Err() != nil || w.ctx.Err() != nil {
+	w.askedAt = len(w.text)
+	if len(text) == 0 || w.askedAt == w.withheldAt || w.isRefused || w.ended.Err() != nil || w.ctx.Err() != nil {
 		w.isSending = false
 		return nil
 	}

@@ -27,7 +27,9 @@ class _Answer:
     """The text, and how much of it the conversation's leader holds. It does no I/O."""
 
     def __init__(self, message: v1.Send, on_error: OnError) -> None:
-        self.sent = 0
+        self._sent = 0
+        # The text's length at the last part, and at the last one that a word filter withheld until more text follows.
+        self._asked_at, self._withheld_at = 0, -1
         self.is_open = True
         self._is_refused = False
         self._message = v1.Send()
@@ -48,12 +50,18 @@ class _Answer:
         self._text += encoded
 
     def part(self) -> v1.AppendTextRequest | None:
+        self._asked_at = len(self._text)
         # "ignore" drops a character that the limit has cut.
-        text = self._text[self.sent : self.sent + _MAX_PART_BYTES].decode(errors="ignore")
-        if not text or self._is_refused or not self.is_open:
+        text = self._text[self._sent : self._sent + _MAX_PART_BYTES].decode(errors="ignore")
+        if not text or self._is_refused or not self.is_open or self._asked_at == self._withheld_at:
             return None
         conversation = self._message.conversation
-        return v1.AppendTextRequest(conversation=conversation, stream=self._stream, offset=self.sent, text=text)
+        return v1.AppendTextRequest(conversation=conversation, stream=self._stream, offset=self._sent, text=text)
+
+    def answered(self, length: int) -> None:
+        if length == self._sent:
+            self._withheld_at = self._asked_at
+        self._sent = length
 
     def failed(self, error: StentorError) -> float:
         """Returns the seconds before the next part."""
@@ -120,7 +128,7 @@ class AnswerWriter:
             while part := self._next_part():
                 pause = _PART_INTERVAL_S
                 try:
-                    self._answer.sent = self._client.bots.append_text(part, timeout=_PART_TIMEOUT_S).length
+                    self._answer.answered(self._client.bots.append_text(part, timeout=_PART_TIMEOUT_S).length)
                 except StentorError as error:
                     pause = self._answer.failed(error)
                 self._ended.wait(pause)
@@ -169,7 +177,7 @@ class AsyncAnswerWriter:
         while part := self._answer.part():
             pause = _PART_INTERVAL_S
             try:
-                self._answer.sent = (await self._client.bots.append_text(part, timeout=_PART_TIMEOUT_S)).length
+                self._answer.answered((await self._client.bots.append_text(part, timeout=_PART_TIMEOUT_S)).length)
             except StentorError as error:
                 pause = self._answer.failed(error)
             with contextlib.suppress(TimeoutError):

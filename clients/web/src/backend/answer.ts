@@ -85,10 +85,12 @@ export class AnswerWriter {
         text: partFrom(this.#text, this.#sent),
       };
       if (!request.text) break;
-      let pauseMs = PART_INTERVAL_MS;
+      let [pauseMs, withheldAt] = [PART_INTERVAL_MS, -1];
+      const bytes = this.#bytes;
       try {
         const options = { timeoutMs: PART_TIMEOUT_MS, signal };
         this.#sent = (await call(this.caller, Bots.method.appendText, request, options)).length;
+        if (this.#sent === request.offset) withheldAt = bytes;
       } catch (error) {
         if (!(error instanceof StentorError)) throw error;
         this.#isRefused = !error.retryable;
@@ -96,6 +98,8 @@ export class AnswerWriter {
         if (!signal?.aborted) onError?.(error);
       }
       await pause(pauseMs, this.#ended.signal);
+      // A word filter withholds the last word until more text follows.
+      if (withheldAt === this.#bytes) break;
     }
     this.#isSending = false;
   }
