@@ -192,6 +192,59 @@ test("the chat takes the device from a tab without the outbox, and keeps a refus
   await expect(tab.message("many new words")).toHaveCount(0);
 });
 
+test("the edits of a refused or cancelled message are cancelled, and the refused one has their text", async ({
+  cluster,
+}) => {
+  const [conversation, token] = ["unsent", await cluster.token("una")];
+  const client = new sdk.Client({ url: cluster.url(), token, outbox: sdk.outbox() });
+  await client.create({ conversation, kind: GROUP });
+  client.setPaused(true);
+  const { outgoing } = new sdk.Stores(client);
+  client.send(conversation, { text: "tpyo", replyTo: 999n }).catch(() => {});
+  client.send(conversation, "caption", [{ content: new Blob(["x"]) }]).catch(() => {});
+  await expect.poll(() => client.pending).toHaveLength(2);
+  const sends = client.pending;
+  const edits = sends.map((send) => outgoing.edit({ conversation, text: "typo" }, send).catch(({ reason }) => reason));
+  await expect.poll(() => client.pending).toHaveLength(4);
+  for (const send of sends.slice(1)) client.cancelSend(send);
+  client.setPaused(false);
+  expect(await Promise.all(edits)).toEqual(["CANCELLED", "CANCELLED"]);
+  const shown = outgoing.of(conversation).getSnapshot();
+  expect(shown.map(({ send, refusal }) => [send.text, refusal?.reason])).toEqual([["typo", "UNKNOWN_EVENT"]]);
+  await client.close();
+});
+
+test("in the chat, a text overtakes a photo that is not prepared, and waits for at most 8 MiB", async ({
+  device,
+  visit,
+}) => {
+  const [xia, conversation] = [await device("xia", { encryption: false }), "bound"];
+  await xia.create({ conversation, kind: GROUP, participants: ["yan"] });
+  const [tab, { head }] = [await visit("yan", { more: "open=bound" }), await xia.show({ conversation })];
+  let [release, uploads] = [(): void => {}, 0];
+  const released = new Promise<void>((resolve) => (release = resolve));
+  await tab.page.route("**/files", (route) => {
+    uploads++;
+    return released.then(() => route.continue()).catch(() => {});
+  });
+  await tab.page.evaluate("createImageBitmap = () => new Promise(() => {}); 0");
+  await pick(tab, { name: "slow.png", mimeType: "image/png", buffer: Buffer.from("slow") });
+  await tab.say("photo");
+  await tab.say("early");
+  await expect.poll(() => log(xia, conversation, head)).toEqual(["early"]);
+  for (const [at, name] of ["one", "two"].entries()) {
+    await pick(tab, plain(`${name}.txt`, "x".repeat(5 << 20)));
+    await tab.say(name);
+    await expect.poll(() => uploads).toBe(at + 1);
+  }
+  await tab.say("late");
+  await expect.poll(() => uploads).toBe(3);
+  release();
+  await expect.poll(() => log(xia, conversation, head)).toHaveLength(4);
+  // Only the first file has moved to the outbox, which uploads it again.
+  expect(uploads).toBe(3);
+});
+
 test("in the chat, a text waits for a small file and overtakes a large one", async ({ device, visit }) => {
   const [vic, conversation] = [await device("vic", { encryption: false }), "album"];
   await vic.create({ conversation, kind: GROUP, participants: ["wes"] });

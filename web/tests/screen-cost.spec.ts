@@ -86,7 +86,7 @@ test("a conversation opens with its messages after reactions, joins and replies 
   const wire = await Wire.open(cluster);
   const bob = await device("bob", { ...PLAIN, url: wire.url, onlySubscribed: true });
   const open = async (options: sdk.TimelineOptions) => {
-    const [before, timeline] = [wire.bytes, new sdk.Timeline(bob, conversation, options)];
+    const [before, timeline] = [wire.bytes, new sdk.Timeline(bob, conversation, { ...options, shortenRuns: true })];
     await new Promise<void>((resolve) => timeline.on("change", resolve));
     expect(timeline.events.filter(sdk.isMessage).map(sdk.text)).toEqual(numbered("said", 3));
     expect(timeline.find(seq)).toMatchObject({ replies: 150, reactions: { length: 13 } });
@@ -98,7 +98,7 @@ test("a conversation opens with its messages after reactions, joins and replies 
   const filteredHere = await open({ hides: sdk.isThreadOnly });
   const filtered = await open({ withoutThreadReplies: true });
   const onlyMessages = await open({ withoutThreadReplies: true, messagesOnly: true });
-  expect([filtered.others > 20, onlyMessages.others]).toEqual([true, 0]);
+  expect([filtered.others >= 20, onlyMessages.others]).toEqual([true, 0]);
   expect(filtered.bytes).toBeLessThan(filteredHere.bytes / 3);
   expect(onlyMessages.bytes).toBeLessThan(filtered.bytes / 2);
 });
@@ -117,7 +117,7 @@ for (const encrypted of [false, true]) {
         ? ann.react({ conversation, seq: sent[at % 3]?.seq, reaction: "👍", remove: at % 6 > 2 })
         : ann.addParticipant({ conversation, user: `u${at}` });
     await Promise.all(Array.from({ length: 200 }, follow));
-    for (const options of [{}, { messagesOnly: true }]) {
+    for (const options of [{ shortenRuns: true }, { messagesOnly: true }]) {
       const snapshot = await loaded(new sdk.Stores(ann).messages(conversation, options));
       expect(snapshot().events.filter(sdk.isMessage).map(sdk.text)).toEqual(numbered("said", 3));
     }

@@ -26,7 +26,7 @@ export class LiveRoom extends Timeline {
     options?: TimelineOptions,
   ) {
     const { conversation, role, head } = shown;
-    super(client, conversation, { ...options, isLiveRoom: true });
+    super(client, conversation, { shortenRuns: true, ...options, isLiveRoom: true });
     this.viewers = shown.viewers;
     this.#stops = [
       client.openRoom(conversation, role ? undefined : head),

@@ -32,7 +32,10 @@ export interface ClientOptions {
   autoDelivered?: boolean;
   /** How long a call is tried; 30,000 ms. Sends are tried until they have an answer. */
   timeoutMs?: number;
-  /** Keeps cursors and unanswered sends. Without it: IndexedDB, or memory where there is none. A function gets the device's name. */
+  /**
+   * Keeps cursors and unanswered sends. Without it: IndexedDB, or memory where there is none. A function gets the device's name.
+   * Saves can overlap, and must take effect in their order.
+   */
   store?: Store | ((name: string) => Store);
   /** Takes part in end-to-end encrypted conversations. The code for that loads on demand. */
   encryption?: boolean | EncryptionOptions;

@@ -120,12 +120,12 @@ export function useConversation(conversation: string): InboxItem | undefined {
   return useStore(useStores()?.inbox.of(conversation), undefined);
 }
 
-/** `options` need not keep their identity: as in `Stores.messages`, only `thread` selects another store. */
+/** `options` need not keep their identity: as in `Stores.messages`, only `thread` selects another store. `shortenRuns` is on. */
 export function useMessages(
   conversation: string,
   options?: TimelineOptions,
 ): MessagesSnapshot & Pick<MessagesStore, "older" | "newer" | "latest" | "around"> {
-  const store = useStores()?.messages(conversation, options);
+  const store = useStores()?.messages(conversation, { shortenRuns: true, ...options });
   const snapshot = useStore(store, EMPTY);
   return useMemo(() => {
     const { older = doNothing, newer = doNothing, latest = doNothing, around = doNothing } = store ?? {};

@@ -145,10 +145,7 @@ test.for<TimelineOptions>([{}, { thread: 1n }, { hides: inRuns }, { messagesOnly
         .map((event) => conversation.whole(event));
       const { events, hasNewer, hasOlder, upto } = timeline;
       const reached = all.filter(({ seq }) => !hasNewer || seq <= upto);
-      // Before its first other event, the window can lack those between its messages.
-      const from = events.find((event) => !isMessage(event))?.seq ?? Infinity;
-      const stretch = reached.filter((event) => isMessage(event) || event.seq >= from);
-      expect(events.map(line), `seed ${seed}`).toEqual(stretch.slice(stretch.length - events.length).map(line));
+      expect(events.map(line), `seed ${seed}`).toEqual(reached.slice(reached.length - events.length).map(line));
       expect(hasOlder || events.length === reached.length, `seed ${seed}`).toBe(true);
       timeline.find(1n);
       await conversation.settle();
@@ -157,13 +154,18 @@ test.for<TimelineOptions>([{}, { thread: 1n }, { hides: inRuns }, { messagesOnly
   },
 );
 
-test.for([false, true])("messages are found behind 40 edits and 40 other events (folded: %s)", async (folds) => {
+test.for([false, true])("messages are found behind 40 edits and 40 joins (folded: %s)", async (folds) => {
   const conversation = Object.assign(new Conversation(), { folds });
   for (let seq = 2n; seq <= 84n; seq++) {
-    const fields = seq <= 4n ? { kind: EventKind.MESSAGE } : seq % 2n ? { relation: EDIT, aboutSeq: 4n } : {};
+    const fields =
+      seq <= 4n
+        ? { kind: EventKind.MESSAGE }
+        : seq % 2n
+          ? { relation: EDIT, aboutSeq: 4n }
+          : { kind: EventKind.PARTICIPANT_ADDED };
     conversation.log.push(create(EventSchema, { seq, ...fields }));
   }
-  const timeline = new Timeline(conversation, "c");
+  const timeline = new Timeline(conversation, "c", { shortenRuns: true });
   await conversation.settle();
   expect(timeline.events.filter(isMessage).map(({ seq }) => seq)).toEqual([2n, 3n, 4n]);
 });
@@ -172,34 +174,37 @@ test.for([false, true])("messages are found behind 40 edits and 40 other events 
 function withJoins(count: number): Conversation {
   const conversation = new Conversation();
   for (let seq = 2n; seq <= 4 + count; seq++)
-    conversation.log.push(create(EventSchema, { seq, kind: seq <= 4n ? EventKind.MESSAGE : undefined }));
+    conversation.log.push(
+      create(EventSchema, { seq, kind: seq <= 4n ? EventKind.MESSAGE : EventKind.PARTICIPANT_ADDED }),
+    );
   return conversation;
 }
 
-test("the last messages precede 1,000 joins, and older pages bring every join", async () => {
-  const conversation = Object.assign(withJoins(1_000), { streamed: 1_004 });
-  const [history, timeline] = [vi.spyOn(conversation, "history"), new Timeline(conversation, "c")];
+const seqsOf = ({ events }: Timeline): number[] => events.map(({ seq }) => Number(seq));
+const upTo = (last: number, length: number): number[] => Array.from({ length }, (_, at) => last - length + 1 + at);
+
+test.for([false, true])("only `shortenRuns` leaves out some of 10,000 joins (%s)", async (shortenRuns) => {
+  const conversation = Object.assign(withJoins(10_000), { streamed: 10_004, whole: (event: Event) => event });
+  const [history, timeline] = [vi.spyOn(conversation, "history"), new Timeline(conversation, "c", { shortenRuns })];
   await conversation.settle();
-  expect([timeline.events.length, timeline.events.filter(isMessage).length]).toEqual([33, 3]);
-  expect(history.mock.calls.length).toBeLessThanOrEqual(5);
-  const seen = new Set(timeline.events.map(({ seq }) => seq));
-  while (timeline.hasOlder) {
-    await Promise.all([timeline.older(), conversation.settle()]);
-    expect(timeline.events.filter(isMessage).map(({ seq }) => seq)).toEqual([2n, 3n, 4n]);
-    for (const { seq } of timeline.events) seen.add(seq);
-  }
-  expect(seen.size).toBe(1_004);
+  await Promise.all([timeline.older(), conversation.settle()]);
+  expect(seqsOf(timeline)).toEqual(shortenRuns ? [1, 2, 3, 4, ...upTo(10_004, 20)] : upTo(10_004, 60));
+  expect(timeline.hasOlder).toBe(!shortenRuns);
+  expect(history.mock.calls.length).toBeLessThan(10);
 });
 
-test("live joins do not push the last messages out of the window", async () => {
-  const conversation = withJoins(200);
-  const joins = conversation.log.splice(4);
-  const timeline = new Timeline(conversation, "c");
-  await conversation.settle();
-  conversation.log.push(...joins);
-  await conversation.settle();
-  expect([timeline.events.length, timeline.events.filter(isMessage).length, timeline.hasOlder]).toEqual([150, 3, true]);
-});
+test.for([false, true])(
+  "live joins push messages out of the window, unless `shortenRuns` (%s)",
+  async (shortenRuns) => {
+    const conversation = withJoins(200);
+    const joins = conversation.log.splice(4);
+    const timeline = new Timeline(conversation, "c", { shortenRuns });
+    await conversation.settle();
+    conversation.log.push(...joins);
+    await conversation.settle();
+    expect(seqsOf(timeline)).toEqual(shortenRuns ? [1, 2, 3, 4, ...upTo(204, 20)] : upTo(204, 150));
+  },
+);
 
 test("a jump that has failed is not made later by itself", async () => {
   const [conversation, draws] = [new Conversation(), new Draws(1n)];

@@ -1,6 +1,5 @@
 // A window on a conversation or a thread, as a screen shows it: history and live events joined without a gap or a double, with
 // edits, deletions, reactions, pins and votes applied. Its size is bounded: loading at one end drops events at the other.
-// A window of only joins and the like is preceded by the last messages before it, so that a screen is not blank.
 
 import { create } from "@bufbuild/protobuf";
 import type { Client } from "./client.js";
@@ -33,6 +32,8 @@ export interface TimelineOptions {
   messagesOnly?: boolean;
   /** The server leaves out the replies of `isThreadOnly`. `hiddenReplies` then has those among the last 100 messages. */
   withoutThreadReplies?: boolean;
+  /** A run of joins and departures keeps its newest 20 events, at most two thirds of `pageSize`, so that messages stay in view. */
+  shortenRuns?: boolean;
   /** Others' votes, deleted replies and erasures do not make it count again: all viewers of a room would read at once. */
   isLiveRoom?: boolean;
 }
@@ -72,7 +73,7 @@ export class Timeline extends Emitter<{ change: [] }> {
   error: StentorError | undefined;
   /** Whether the reader is at the end. Otherwise live events do not push out what they are reading. */
   follows = true;
-  /** The window stands for the seqs from `#from` to `#to`. Of earlier ones, `events` can have the last messages. */
+  /** The window stands for the seqs from `#from` to `#to`. */
   #from = 0n;
   #to = 0n;
   /** Up to here, all changes are in the events that are held. */
@@ -138,8 +139,7 @@ export class Timeline extends Emitter<{ change: [] }> {
       const page = await this.#scan({ beforeSeq });
       if (beforeSeq !== this.#from) return;
       this.#beginWith(page);
-      const rest = this.events.filter(({ seq }) => seq >= beforeSeq);
-      this.events = [...this.#preceding, ...page.events.filter(this.#isShown), ...rest];
+      this.events = this.#shown([...page.events, ...this.events]);
       const dropped = this.events[this.#options.maxEvents];
       if (!dropped) return;
       this.events = this.events.slice(0, this.#options.maxEvents);
@@ -232,11 +232,9 @@ export class Timeline extends Emitter<{ change: [] }> {
   /** One hidden range takes the place of the expired events, as in history. A thread has no hidden ranges. */
   #dropExpired(): void {
     const kept = this.events.filter((event) => event.seq >= this.#firstSeq);
-    this.events = kept;
-    if (this.#from > this.#firstSeq) return;
     const to = this.#firstSeq - 1n;
     const expired = create(EventSchema, { seq: to, hidden: { from: 1n, to, reason: HiddenReason.RETENTION } });
-    if (!this.#options.thread && !this.#options.messagesOnly) this.events = [expired, ...kept];
+    this.events = this.#options.thread || this.#options.messagesOnly ? kept : [expired, ...kept];
     [this.#from, this.hasOlder] = [1n, false];
   }
 
@@ -302,7 +300,7 @@ export class Timeline extends Emitter<{ change: [] }> {
 
   /** As `#page`, with the server's filters. An older server and the offline cache return more events than these leave. */
   async #filteredPage(bounds: Bounds): Promise<HistoryResponse> {
-    const { thread, messagesOnly, withoutThreadReplies } = { ...this.#options, ...bounds };
+    const { thread, messagesOnly, withoutThreadReplies } = this.#options;
     if (thread) return this.#page(bounds);
     const page = await this.#page({ ...bounds, folded: !messagesOnly, messagesOnly, withoutThreadReplies });
     if (!messagesOnly) return page;
@@ -318,11 +316,13 @@ export class Timeline extends Emitter<{ change: [] }> {
     const first = await this.#filteredPage(bounds);
     const [isForward, wanted] = [bounds.afterSeq !== undefined, bounds.limit ?? this.#options.pageSize];
     const events: Event[] = [];
-    let [page, limit, shown, more] = [first, wanted, 0, false];
+    let [page, limit, shown, run, more] = [first, wanted, 0, 0, false];
     for (let pages = 1; ; pages++) {
       more = page.more;
       for (const event of isForward ? page.events : [...page.events].reverse()) {
-        const isShown = this.#isShown(event);
+        const isLine = this.#isShown(event);
+        if (isLine) run = this.#isInRun(event) ? run + 1 : 0;
+        const isShown = isLine && run <= this.#maxRun;
         if (isShown && shown === wanted) {
           more = true;
           break;
@@ -331,10 +331,10 @@ export class Timeline extends Emitter<{ change: [] }> {
         shown += Number(isShown);
       }
       const edge = events.at(-1);
-      if (!edge || !more || 2 * shown >= wanted || pages === SCAN.pages) break;
+      if (!edge || !more || (run ? shown : 2 * shown) >= wanted || pages === SCAN.pages) break;
       if (2 * shown < events.length) limit = Math.min(limit * SCAN.growth, SCAN.events);
       const next = isForward ? { afterSeq: edge.seq, limit } : { beforeSeq: firstSeq(edge), limit };
-      const further = await this.#filteredPage({ ...bounds, ...next }).catch(ifNotStored);
+      const further = await this.#filteredPage(next).catch(ifNotStored);
       if (!further) break;
       page = further;
     }
@@ -342,18 +342,21 @@ export class Timeline extends Emitter<{ change: [] }> {
     return isForward ? { ...page, events, more } : { ...first, events: events.reverse(), more };
   }
 
-  /** So many of the last messages stay in `events`, however many other events follow them. */
-  get #keptMessages(): number {
-    return Math.min(this.#options.pageSize, Math.ceil(this.#options.maxEvents / 5));
+  #isInRun({ kind }: Event): boolean {
+    return !!this.#options.shortenRuns && [EventKind.PARTICIPANT_ADDED, EventKind.PARTICIPANT_REMOVED].includes(kind);
   }
 
-  get #preceding(): Event[] {
-    return this.events.filter(({ seq }) => seq < this.#from);
+  get #maxRun(): number {
+    return Math.min(20, Math.ceil((2 * this.#options.pageSize) / 3));
   }
 
-  async #messagesBefore(beforeSeq: bigint): Promise<Event[]> {
-    const page = await this.#scan({ beforeSeq, messagesOnly: true, limit: this.#keptMessages }).catch(ifNotStored);
-    return page?.events.filter((event) => isMessage(event) && this.#isShown(event)) ?? [];
+  #shown(events: Event[]): Event[] {
+    let run = 0;
+    const isKept = (event: Event): boolean => {
+      run = this.#isInRun(event) ? run + 1 : 0;
+      return run <= this.#maxRun;
+    };
+    return events.filter(this.#isShown).reverse().filter(isKept).reverse();
   }
 
   #noteHidden(events: Event[]): void {
@@ -385,11 +388,8 @@ export class Timeline extends Emitter<{ change: [] }> {
     // Changes to them may have been missed.
     if (this.#seen < this.#head) this.hiddenReplies.clear();
     const page = await this.#scan(bounds);
-    const [shown, from] = [page.events.filter(this.#isShown), page.events[0] ? firstSeq(page.events[0]) : 1n];
-    const isBlank = from > 1n && shown.length > 0 && !this.#options.thread && !shown.some(isMessage);
-    this.events = isBlank ? await this.#messagesBefore(from) : shown;
+    this.events = this.#shown(page.events);
     this.#beginWith(page);
-    if (isBlank) this.#append(shown);
     this.hasNewer = bounds.beforeSeq !== undefined && bounds.beforeSeq <= page.head;
     this.#to = this.hasNewer ? (page.events.at(-1)?.seq ?? 0n) : page.head;
     if (this.#seen < page.head) this.#found.clear();
@@ -412,15 +412,10 @@ export class Timeline extends Emitter<{ change: [] }> {
   }
 
   #append(events: Event[]): void {
-    const all = [...this.events, ...events.filter(this.#isShown)];
-    const excess = all.length - this.#options.maxEvents;
-    this.events = all;
-    if (excess <= 0) return;
-    const kept = new Set(all.filter(isMessage).slice(-this.#keptMessages));
-    const lastDropped = all.filter((event) => !kept.has(event))[excess - 1];
-    if (!lastDropped) return;
-    this.events = all.filter((event) => event.seq > lastDropped.seq || kept.has(event));
-    this.#from = max(this.#from, lastDropped.seq + 1n);
+    const all = this.#shown([...this.events, ...events]);
+    this.events = all.slice(-this.#options.maxEvents);
+    if (all.length === this.events.length) return;
+    this.#from = firstSeq(this.events[0] as Event);
     this.hasOlder = true;
   }
 
@@ -506,8 +501,7 @@ export class Timeline extends Emitter<{ change: [] }> {
   /** Reads the window again: only the server knows which reactions, votes and replies were an erased user's. */
   async #recount(): Promise<void> {
     this.#found.clear();
-    const preceding = this.#preceding.length ? await this.#messagesBefore(this.#from) : [];
-    const fresh = new Map(preceding.map((event) => [event.seq, event]));
+    const fresh = new Map<bigint, Event>();
     for (let [afterSeq, more] = [this.#from - 1n, true]; more && afterSeq < this.#to; ) {
       const page = await this.#page({ afterSeq, limit: this.#options.maxEvents });
       for (const event of page.events) if (event.seq <= this.#to && !isChange(event)) fresh.set(event.seq, event);

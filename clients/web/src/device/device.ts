@@ -9,7 +9,7 @@ import { backlogOf, type ClientOptions, openersOf, type Status, urlsOf } from ".
 import { JUDGED_IF_ENCRYPTED } from "../session/outbox.js";
 import { Session } from "../session/session.js";
 import { Driver, now } from "./driver.js";
-import { Kept } from "./kept.js";
+import { isEditOf, Kept } from "./kept.js";
 import { type DeviceSetup, type Down, type Layer, layersOf, type Pipe, type Up } from "./layer.js";
 import type { Command, Notice, Port, Wishes } from "./messages.js";
 import type { Store } from "./store.js";
@@ -212,14 +212,13 @@ export class Device implements Port {
   }
 
   #cancelSend(send: Send): void {
-    const unsent = this.#unsent.find((other) => isSameSend(other.send, send));
-    this.#unsent = this.#unsent.filter((other) => other !== unsent);
-    if (unsent)
-      this.#output({
-        type: "answered",
-        ticket: unsent.ticket,
-        answer: { refusal: CANCELLED, maybeDone: !!unsent.triedAt },
-      });
+    const own = this.#unsent.filter((other) => isSameSend(other.send, send));
+    const edits = this.#unsent.filter((other) => own.length && isEditOf(other.send, send));
+    for (const unsent of [...own, ...edits]) {
+      this.#unsent = this.#unsent.filter((other) => other !== unsent);
+      const answer = { refusal: CANCELLED, maybeDone: !!unsent.triedAt };
+      this.#output({ type: "answered", ticket: unsent.ticket, answer });
+    }
     this.#at(0).down({ type: "cancelSend", send });
   }
 

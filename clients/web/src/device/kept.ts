@@ -128,3 +128,8 @@ export class Kept implements Memory {
     return this.store.save(changes, this.flushes && [...changes].some(([key, value]) => value && this.#isSend(key)));
   }
 }
+
+/** Whether `change` is a queued edit of a pending message. */
+export function isEditOf(change: Send, { conversation, clientId }: Send): boolean {
+  return change.kind === QUEUED_CHANGE && change.conversation === conversation && change.fields.pending === clientId;
+}

@@ -3,7 +3,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { CANCELLED, isSameSend } from "../device/device.js";
-import { QUEUED_FILE } from "../device/kept.js";
+import { isEditOf, QUEUED_FILE } from "../device/kept.js";
 import { type Down, type Layer, type LayerContext, type LayerModule, REVOKED, type Up } from "../device/layer.js";
 import { describe, refusal, StentorError } from "../error.js";
 import { type Send, SentSchema } from "../gen/stentor/v1/client_pb.js";
@@ -115,6 +115,7 @@ class OutboxLayer implements Layer {
       if (resolved !== entry.send) this.context.stamp({ ...entry, send: resolved }, () => {});
       entry.send = resolved;
     }
+    if (!("sent" in answer)) this.#cancelEdits(lane, send);
     lane.passed--;
     this.#advance(send.conversation);
   }
@@ -158,6 +159,7 @@ class OutboxLayer implements Layer {
     if (this.#hasEnded) return;
     lane.running = undefined;
     if (answer) this.context.up({ type: "answered", ticket, answer });
+    if (answer && !change) this.#cancelEdits(lane, send);
     this.#advance(send.conversation);
   }
 
@@ -186,8 +188,19 @@ class OutboxLayer implements Layer {
     if (lane?.running && isSameSend(lane.running.send, send)) lane.running.uploading?.abort();
     const held = lane?.held.find((entry) => isSameSend(entry.send, send));
     if (!lane || !held) return;
-    lane.held.splice(lane.held.indexOf(held), 1);
-    this.context.up({ type: "answered", ticket: held.ticket, answer: { refusal: CANCELLED, maybeDone: false } });
+    this.#cancelHeld(lane, held);
+    this.#cancelEdits(lane, send);
     this.#advance(send.conversation);
+  }
+
+  /** Ends the edits of a message that is not sent. */
+  #cancelEdits(lane: Lane, message: Send): void {
+    const edits = lane.held.filter(({ send }) => isEditOf(send, message));
+    for (const edit of edits) this.#cancelHeld(lane, edit);
+  }
+
+  #cancelHeld(lane: Lane, entry: Entry): void {
+    lane.held = lane.held.filter((other) => other !== entry);
+    this.context.up({ type: "answered", ticket: entry.ticket, answer: { refusal: CANCELLED, maybeDone: false } });
   }
 }

@@ -45,7 +45,10 @@ export class OutgoingStore {
     client.on("answered", (send, answer) => {
       if (answer instanceof StentorError) {
         const { reason, message, maybeDone } = answer;
-        if (!changeOf(send) && reason !== "CANCELLED") this.add({ send, refusal: { reason, message, maybeDone } });
+        if (changeOf(send) || reason === "CANCELLED") return;
+        // Its queued edits are cancelled next.
+        const edited = this.#withEdit({ send }, this.changes(send.conversation).getSnapshot());
+        this.add({ ...edited, refusal: { reason, message, maybeDone } });
         return;
       }
       const [oldest = ""] = this.#seqs.set(`${send.conversation} ${send.clientId}`, answer.seq).keys();
@@ -136,7 +139,7 @@ export class OutgoingStore {
   }
 
   /** A refused send stays as it is, since its identity dismisses it. */
-  #withEdit(outgoing: Outgoing, changes: Change[]): Outgoing {
+  #withEdit(outgoing: Outgoing, changes: readonly Change[]): Outgoing {
     const { send, refusal } = outgoing;
     const edit = changes.filter((change) => change.type === "edit" && change.pending === send.clientId).at(-1);
     if (refusal || edit?.type !== "edit") return outgoing;

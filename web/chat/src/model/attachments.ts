@@ -14,7 +14,7 @@ import type { Room, Writing } from "./room.js";
 const FILES_PER_MESSAGE = 10;
 const FILES_PER_TRAY = 50;
 const SMALL_BYTES = 4 << 20;
-/** Later messages wait for files of up to this size in all. An album of photos keeps its place, and a film holds up nothing. */
+/** Later messages wait for so many bytes of a room's files. An album of photos keeps its place, and a film holds up nothing. */
 const ORDERED_BYTES = 8 << 20;
 
 type Fields = Exclude<Message, string>;
@@ -72,7 +72,7 @@ export class Attached {
 
   /** What is uploaded. It is prepared once, unless that fails. */
   content(): Promise<Prepared> {
-    this.#preparing ??= (async () => this.prepare(this.source))();
+    this.#preparing ??= this.#prepare();
     this.#preparing.catch(() => (this.#preparing = undefined));
     return this.#preparing;
   }
@@ -93,14 +93,19 @@ export class Attached {
     URL.revokeObjectURL(this.preview.peek());
   }
 
+  async #prepare(): Promise<Prepared> {
+    const prepared = await this.prepare(this.source);
+    const shown = [FileKind.PICTURE, FileKind.STICKER].includes(prepared.kind) ? prepared.content : prepared.thumbnail;
+    if (shown && !this.#stop.signal.aborted) this.preview.value ||= URL.createObjectURL(shown);
+    this.prepared.value = prepared;
+    return prepared;
+  }
+
   async #upload(): Promise<void> {
     const { signal } = this.#stop;
     signal.throwIfAborted();
     const { content, ...options } = await this.content();
     signal.throwIfAborted();
-    const shown = [FileKind.PICTURE, FileKind.STICKER].includes(options.kind) ? content : options.thumbnail;
-    if (shown) this.preview.value ||= URL.createObjectURL(shown);
-    this.prepared.value = { content, ...options };
     const file = await uploadFile(this.room.client, this.room.id, content, {
       ...options,
       signal,
@@ -131,16 +136,15 @@ export interface Parcel {
   items: Attached[];
   /** Parcels of one send go out in their order. */
   after?: Parcel;
-  /** It is about to move to the SDK's outbox. */
-  isQueuing?: boolean;
+  /** It was sent offline, and moves to the SDK's outbox once it is prepared. */
+  isOffline?: boolean;
 }
 
-function holdsLaterMessages({ items }: Parcel): boolean {
-  // A photo shrinks when it is prepared.
-  const sizeOf = ({ prepared, source }: Attached): number =>
-    prepared.value?.content.size ?? (source.type.startsWith("image/") ? 0 : source.size);
-  const bytes = items.reduce((sum, item) => sum + sizeOf(item), 0);
-  return bytes <= ORDERED_BYTES && !items.some(({ problem }) => problem.value);
+/** Infinity while a file is not prepared or has failed, so that nothing waits for it. */
+function bytesOf({ items }: Parcel): number {
+  const sizeOf = ({ prepared, problem }: Attached): number =>
+    prepared.value && !problem.value ? prepared.value.content.size : Infinity;
+  return items.reduce((sum, item) => sum + sizeOf(item), 0);
 }
 
 /** What is attached in one composer. */
@@ -221,8 +225,8 @@ export class Media {
   readonly #trays = new WeakMap<Writing, Tray>();
   readonly #reported = new WeakSet<Parcel>();
   readonly #note = note("parcels");
-  /** By room, the last of the steps that put its messages into the SDK's outbox, while any is left. */
-  readonly #queues = new Map<Room, Promise<void>>();
+  /** By room, the bytes that this tab has in the SDK's outbox. */
+  readonly #queuedBytes = new WeakMap<Room, number>();
 
   constructor(private readonly chat: Chat) {
     this.cache = new FileCache(chat.client);
@@ -244,50 +248,42 @@ export class Media {
   }
 
   post(parcel: Parcel): void {
-    const isOffline = this.chat.status.peek().state !== "online";
-    if (isOffline) this.#queueWaiting(parcel.room);
-    parcel.isQueuing = isOffline;
+    parcel.isOffline = this.chat.status.peek().state !== "online";
+    if (parcel.isOffline) {
+      this.#queueWaiting(parcel.room);
+      // The lanes are held by uploads that wait for a connection. The upload reports a failure.
+      for (const item of parcel.items) item.content().catch(() => {});
+    }
     this.parcels.value = [...this.parcels.value, parcel];
-    if (isOffline) this.#inTurn(parcel.room, () => this.#queue(parcel));
   }
 
+  /** The message is stored at once, behind the parcels that can be. */
   sendInOrder(room: Room, message: Message): void {
     this.#queueWaiting(room);
-    this.#send(room, message);
-  }
-
-  #send(room: Room, message: Message): void {
-    if (this.#queues.has(room)) this.#inTurn(room, () => room.sendNow(message));
-    else room.sendNow(message);
+    void room.sendNow(message);
   }
 
   #queueWaiting(room: Room): void {
-    const own = this.parcels.peek().filter((parcel) => parcel.room === room);
-    for (const parcel of own) {
-      const { after, isQueuing } = parcel;
-      if (isQueuing || !holdsLaterMessages(parcel) || (after && own.includes(after) && !after.isQueuing)) continue;
-      parcel.isQueuing = true;
-      this.#inTurn(room, () => this.#queue(parcel));
+    if (this.chat.status.peek().state === "closed") return;
+    for (;;) {
+      const all = this.parcels.peek();
+      const free = ORDERED_BYTES - (this.#queuedBytes.get(room) ?? 0);
+      const next = all.find((it) => it.room === room && bytesOf(it) <= free && !(it.after && all.includes(it.after)));
+      if (!next) return;
+      this.#queue(next);
     }
   }
 
-  #inTurn(room: Room, step: () => void | Promise<void>): void {
-    const last = (this.#queues.get(room) ?? Promise.resolve()).then(step).finally(() => {
-      if (this.#queues.get(room) === last) this.#queues.delete(room);
-    });
-    this.#queues.set(room, last);
-  }
-
-  /** The SDK's outbox takes the message, and uploads its files from the start. It keeps them and their order over a reload. */
-  async #queue(parcel: Parcel): Promise<void> {
+  /** The SDK's outbox takes a prepared message, and uploads its files from the start. It keeps them and their order over a reload. */
+  #queue(parcel: Parcel): void {
     const { room, message, items } = parcel;
-    const uploads = await Promise.all(items.map((item) => item.content())).catch(() => undefined);
-    const isTaken = uploads && parcel.items === items && this.chat.status.peek().state !== "closed";
-    parcel.isQueuing = false;
-    this.parcels.value = this.parcels.value.filter((other) => !isTaken || other !== parcel);
-    if (!isTaken) return;
+    const uploads = items.flatMap(({ prepared }) => prepared.peek() ?? []);
+    const bytes = uploads.reduce((sum, { content }) => sum + content.size, 0);
+    const count = (more: number): unknown => this.#queuedBytes.set(room, (this.#queuedBytes.get(room) ?? 0) + more);
+    count(bytes);
+    void room.sendNow(message, uploads).then(() => count(-bytes));
+    this.parcels.value = this.parcels.peek().filter((other) => other !== parcel);
     for (const item of items) item.cancel();
-    room.sendNow(message, uploads);
   }
 
   /** Takes one file out of a waiting message. Without files the message is not sent, and its caption returns to the composer. */
@@ -313,10 +309,16 @@ export class Media {
         if (this.chat.current.peek() !== room) this.chat.report(t.media.notSentIn(room.title, problem));
       }
       const files = items.flatMap(({ file }) => file.value?.id ?? []);
-      const isAhead = (other: Parcel): boolean => other === after || (other.room === room && holdsLaterMessages(other));
-      if (parcel.isQueuing || files.length < items.length || all.slice(0, all.indexOf(parcel)).some(isAhead)) continue;
+      const isAhead = (other: Parcel): boolean =>
+        other === after || (!parcel.isOffline && other.room === room && bytesOf(other) <= ORDERED_BYTES);
+      if (all.slice(0, all.indexOf(parcel)).some(isAhead)) continue;
+      if (parcel.isOffline && items.every(({ prepared }) => prepared.value)) {
+        this.#queue(parcel);
+        return;
+      }
+      if (files.length < items.length) continue;
       this.parcels.value = all.filter((other) => other !== parcel);
-      this.#send(room, { ...message, files });
+      void room.sendNow({ ...message, files });
       for (const item of items) item.release();
       return;
     }

@@ -44,9 +44,11 @@ export class Outcomes {
     return this.all.value.filter(({ refusal }) => refusal);
   }
 
-  /** Stores a refusal that the SDK's store has. Another tab's note of it may have come first. */
-  keep(send: Send, { reason, message, maybeDone }: Refusal): void {
-    for (const copy of this.#copies(send.clientId)) if (copy !== send) this.store.dismiss(copy);
+  /** Stores a refusal as the SDK's store has it, with the text of a queued edit. Another tab's note of it may have come first. */
+  keep(refused: Send, { reason, message, maybeDone }: Refusal): void {
+    const copies = this.#copies(refused.clientId);
+    const send = copies.pop() ?? refused;
+    for (const copy of copies) if (copy !== send) this.store.dismiss(copy);
     const noted = { refusal: { reason, message, maybeDone }, send: base64Encode(toBinary(SendSchema, send)) };
     lastingNote(REFUSED, this.conversation, send.clientId).write(JSON.stringify(noted));
   }

@@ -125,7 +125,7 @@ export class Room {
 
   get timeline(): Timeline {
     const { stores } = this.chat;
-    const messages = stores.messages(this.id, { hides: this.#hides, withoutThreadReplies: true });
+    const messages = stores.messages(this.id, { hides: this.#hides, withoutThreadReplies: true, shortenRuns: true });
     const keep = (): void => {};
     if (!this.#holds.length)
       this.#holds = [
@@ -162,11 +162,12 @@ export class Room {
     mediaOf(this.chat).sendInOrder(this, message);
   }
 
-  sendNow(message: Message, attachments?: Upload[]): void {
+  /** Resolves when the send has its result. */
+  async sendNow(message: Message, attachments?: Upload[]): Promise<void> {
     if (this.isEncrypted) this.chat.encryption.persist();
     const { client, chat, outcomes } = this;
     let isPending = false;
-    client.send(this.id, message, attachments).catch((error) => {
+    const sending = client.send(this.id, message, attachments).catch((error) => {
       if (error.reason === "CANCELLED") return;
       // A refusal stands at its message.
       if (!isPending && !chat.isSignedOut.value)
@@ -175,6 +176,7 @@ export class Room {
     });
     // A send that the client does not take has rejected by then.
     queueMicrotask(() => (isPending = true));
+    await sending;
   }
 
   /** Drops a refused message with its stored files. */

@@ -156,8 +156,8 @@ function submit(pane: Pane, draft: Draft): void {
     const { seq, fields } = task.event;
     room.chat.stores.outgoing
       .edit({ conversation: room.id, seq, clientId, fields, ...words }, seq ? undefined : task.event)
-      .catch(() => {
-        if (!isKept()) pane.task.value ??= task;
+      .catch(({ reason }) => {
+        if (reason !== "CANCELLED" && !isKept()) pane.task.value ??= task;
       });
   }
 }

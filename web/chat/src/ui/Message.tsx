@@ -2,6 +2,8 @@
 
 import { create } from "@bufbuild/protobuf";
 import {
+  changeOf,
+  type EditRequest,
   type Event,
   EventKind,
   EventSchema,
@@ -179,6 +181,13 @@ export function Happening({ room, event }: { room: Room; event: Event }): VNode 
   );
 }
 
+/** Repeats an edit that was made while its message was pending. The store forgets that message's seq with a reload. */
+function editAgain({ room, timeline }: Pane, request: EditRequest, clientId: string): void {
+  const seq = timeline.events.find((event) => event.clientId === clientId && event.sender === room.chat.user)?.seq;
+  const fresh = { ...request, seq: seq ?? 0n, clientId: crypto.randomUUID() };
+  room.chat.stores.outgoing.edit(fresh, { clientId }).catch(() => {});
+}
+
 /** A send of this device that is no event: not yet, or since it was refused. */
 export function Outgoing({ pane, send, refusal }: Outcome & { pane: Pane }): VNode {
   const { room } = pane;
@@ -197,8 +206,11 @@ export function Outgoing({ pane, send, refusal }: Outcome & { pane: Pane }): VNo
   const again = (): void => {
     room.outcomes.dismiss(send);
     const { $typeName, $unknown, conversation, sendNo, doneNo, clientId, firstTryMs, sentAtMs, ...message } = send;
+    const change = changeOf(send);
+    if (change?.type === "edit" && change.pending && !change.request.seq)
+      editAgain(pane, change.request, change.pending);
     // Under the same id, one that has arrived after all is not doubled.
-    if (refusal?.maybeDone) room.send({ ...message, clientId });
+    else if (refusal?.maybeDone) room.send({ ...message, clientId });
     else room.send(isThreadOnly(send) ? inThread(send.replyTo, message) : message);
   };
   return (
