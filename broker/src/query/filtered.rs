@@ -65,6 +65,8 @@ async fn filtered(mut page: Collector<'_>, request: &HistoryRequest) -> Result<H
             // This checks access and the lease for the search.
             page.dense(Bound::After(u64::MAX - 1), 1).await?;
             let pivot = first_from(&page, &request.conversation, time_ms).await?;
+            // The pivot can be newer than that read.
+            page.head = 0;
             let max_bytes = page.max_bytes;
             page.max_bytes /= 2;
             let newer_seq = page.scan(Bound::After(pivot.saturating_sub(1)), limit.div_ceil(2), SCAN_PAGES).await?;
@@ -144,6 +146,7 @@ struct Collector<'a> {
     bytes: usize,
     max_bytes: usize,
     at: Circumstances,
+    /// That of the first read, since a client takes the page to reflect every event up to its head. 0 before that read.
     head: u64,
     outsider: bool,
 }
@@ -192,7 +195,9 @@ impl<'a> Collector<'a> {
         let page = dispatch::page(self.hosted, &self.read, self.at).await?;
         // Later reads cannot be older than this one.
         self.read.request.get_or_insert_default().linearizable = false;
-        (self.head, self.outsider) = (page.head, page.outsider);
+        if self.head == 0 {
+            (self.head, self.outsider) = (page.head, page.outsider);
+        }
         Ok(page)
     }
 
@@ -250,7 +255,10 @@ impl<'a> Collector<'a> {
             }
             for item in items {
                 let span @ (first, last, _) = self.span(&item)?;
-                if !self.take(span, item, &related, limit) {
+                if first > self.head {
+                    return Ok(0);
+                }
+                if last > self.head || !self.take(span, item, &related, limit) {
                     break 'scan;
                 }
                 bound = if is_backward { Bound::Before(first) } else { Bound::After(last) };
@@ -275,7 +283,7 @@ impl<'a> Collector<'a> {
             let HistoryResponse { mut items, related, .. } = self.dense(Bound::After(seq.saturating_sub(1)), 1).await?;
             if let Some(item) = items.pop().filter(|item| matches!(item.item, Some(item::Item::Record(_)))) {
                 let span = self.span(&item)?;
-                if span.0 == seq && !self.take(span, item, &related, limit) {
+                if span.0 == seq && seq <= self.head && !self.take(span, item, &related, limit) {
                     return Ok(handled);
                 }
             }

@@ -56,6 +56,14 @@ async fn a_folded_page_counts_messages_and_leaves_no_gap() {
     for wrong in [json!({ "folded": true, "thread": 3 }), json!({ "withoutThreadReplies": true })] {
         assert_eq!(call("Messages/History", wrong).await, refused("MALFORMED"));
     }
+
+    // A page takes several reads, and must reach its head also if events arrive between them.
+    let edit = async |n: usize| {
+        call("Messages/Edit", json!({ "seq": 2, "text": n.to_string() })).await.unwrap();
+        let page = call("Messages/History", main.clone()).await.unwrap();
+        assert_eq!(number(&list(&page["events"]).last().unwrap()["seq"]), number(&page["head"]), "{page}");
+    };
+    stream::iter(0..200).for_each_concurrent(8, edit).await;
 }
 
 /// The numbers of all tickets with these fields, read in small pages.
