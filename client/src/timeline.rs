@@ -39,8 +39,6 @@ impl Default for TimelineOptions {
 
 /// One load reads at most this many pages, each larger than the last, past events that have no line of their own.
 const SCAN_PAGES: u32 = 5;
-/// The joins and departures in a row that a folded page keeps.
-const RUN_LINES: usize = 20;
 
 /// A window on a conversation or a thread; see [`Client::timeline`].
 ///
@@ -337,7 +335,7 @@ impl Timeline {
         // The store and an older server return them anyway, and no server knows the fields of an encrypted reply.
         page.lines.retain(|line| !of.without_thread_replies || !line.stays_in_thread());
         if of.folded {
-            page.shorten_runs(RUN_LINES);
+            line::shorten_runs(&mut page.lines);
         }
         Ok(page)
     }
@@ -383,6 +381,9 @@ impl Window {
 
     fn append(&mut self, lines: Vec<Line>) {
         self.lines.extend(lines);
+        if self.options.folded && self.lines.len() > self.options.max_items {
+            line::shorten_runs(&mut self.lines);
+        }
         let surplus = self.lines.len().saturating_sub(self.options.max_items);
         if let Some(dropped) = self.lines.drain(..surplus).next_back() {
             (self.from, self.has_older) = (dropped.last() + 1, true);

@@ -252,8 +252,6 @@ def test_live_room(ann, bob):
     shows(ann, "before", "live")
 
 
-# An encrypting client first calls `Encryption/GetGroup`, which refuses a viewer. All drivers encrypt.
-@gaps(typescript="not with `encryption`", rust="not with `encryption`", kotlin="no", swift="no")
 def test_live_comment(ann, bob):
     """a viewer comments there"""
     room = bob.live_room()

@@ -6,6 +6,7 @@ use stentor_engine::{
     conversation::{
         delete::is_tombstone,
         encryption::{is_encrypted, waiting, welcomes},
+        live::is_live,
         receive,
     },
     key::Entity,
@@ -44,6 +45,22 @@ impl Access for Recipient {
     }
 }
 
+/// A [`Recipient`], or `None` for a viewer of a live room. A device asks for the group before it sends a comment.
+pub(super) struct Sender(Option<Member>);
+
+impl Access for Sender {
+    async fn check(cx: Context<'_>, target: &str) -> Result<Self, NotRead> {
+        let checked = Recipient::check(cx, target).await;
+        if matches!(&checked, Err(NotRead::Refused(refusal)) if refusal.reason == Reason::NotAParticipant.code()) {
+            let access = cx.hosted.reader.row(&Entity::conversation(&cx.lookup.app, target).access()).await?;
+            if is_live(access.as_ref()) {
+                return Ok(Self(None));
+            }
+        }
+        checked.map(|recipient| Self(Some(recipient.0)))
+    }
+}
+
 fn group_of(row: Option<Row>) -> GroupRow {
     if let Some(Row::Group(group)) = row { *group } else { GroupRow::default() }
 }
@@ -63,14 +80,14 @@ fn pending(Context { lookup, .. }: Context<'_>, view: &View, row: Option<Row>) -
 
 impl Query for GetGroupRequest {
     type Response = GetGroupResponse;
-    type Access = Recipient;
+    type Access = Sender;
 
     fn is_linearizable(&self) -> bool {
         true
     }
 
-    async fn run(&self, cx: Context<'_>, caller: Recipient) -> Result<GetGroupResponse, NotRead> {
-        let Member { entity, view } = caller.0;
+    async fn run(&self, cx: Context<'_>, caller: Sender) -> Result<GetGroupResponse, NotRead> {
+        let Some(Member { entity, view }) = caller.0 else { return Ok(GetGroupResponse::default()) };
         if let Err(reason) = view.may_read() {
             if !self.upto_removal {
                 return Err(reason.into());

@@ -22,6 +22,18 @@ pub(super) fn counted(page: &v1::HistoryResponse) -> HashMap<u64, Counted> {
     page.related.iter().map(|related| (related.seq, of(related))).collect()
 }
 
+/// Keeps the newest lines of each run of joins and departures, so that these cannot fill a window.
+pub(super) fn shorten_runs(lines: &mut Vec<Line>) {
+    const RUN_LINES: usize = 20;
+    let mut run = 0;
+    lines.reverse();
+    lines.retain(|line| {
+        run = if line.is_membership() { run + 1 } else { 0 };
+        run <= RUN_LINES
+    });
+    lines.reverse();
+}
+
 #[derive(Debug)]
 pub(super) struct Line {
     pub(super) item: Item,
@@ -79,7 +91,7 @@ impl Line {
         self.event().is_some_and(|event| matches!(event.kind, EventKind::Message | EventKind::Action))
     }
 
-    pub(super) fn is_membership(&self) -> bool {
+    fn is_membership(&self) -> bool {
         self.event().is_some_and(|it| matches!(it.kind, EventKind::ParticipantAdded | EventKind::ParticipantRemoved))
     }
 

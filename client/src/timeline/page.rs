@@ -42,18 +42,6 @@ impl Page {
         self.truncate(is_forward, max_lines);
     }
 
-    /// Keeps the newest `most` lines of each run of joins and departures, so that these cannot fill a window.
-    pub(super) fn shorten_runs(&mut self, most: usize) {
-        let mut run = 0;
-        let is_kept = |line: &Line| {
-            run = if line.is_membership() { run + 1 } else { 0 };
-            run <= most
-        };
-        self.lines.reverse();
-        self.lines.retain(is_kept);
-        self.lines.reverse();
-    }
-
     /// Ends the page after `wanted` messages or `max_lines` lines.
     pub(super) fn keep_messages(&mut self, is_forward: bool, wanted: usize, max_lines: usize) {
         let mut messages = self.lines.iter().enumerate().filter(|(_, line)| line.is_message()).map(|(at, _)| at);
