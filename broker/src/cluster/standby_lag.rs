@@ -1,4 +1,7 @@
 //! Measures how far the standby region is behind in the shards that are led here, and tells its brokers where they are not.
+//!
+//! A shard with standby replicas parks, but those keep ticking. A leader's report bounds the announced loss of a quiet
+//! shard, and is kept in memory only.
 
 use std::{
     collections::BTreeMap,

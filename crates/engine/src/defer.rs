@@ -1,4 +1,8 @@
 //! Decides whether a cursor move or a receipt may wait at the shard's leader for the entry of another command.
+//!
+//! The wait also ends when a list, an inbox, a count of receipts or a push decision reads the command's user or
+//! conversation, and when the replica stops leading. A gateway does not defer the moves of an API call or of an ending
+//! session, nor any command between a reroute and its first response.
 
 use stentor_proto::{
     internal::{Command, MoveCursors, Receive, command::Op},

@@ -1,5 +1,9 @@
 //! The slots that a request needs. A shard answers only while it has all of them, so a node whose placement is older than a
 //! split is redirected (docs/internals/architecture.md, "Routing across a split").
+//!
+//! A command or a read of one id then goes to the child, and so does an interest. A read of several ids is grouped
+//! again. A read of a whole shard is repeated in both halves, and so is a change of one if a later check of its slots
+//! fails. The parent proposes nothing for a task of the upper half, since the rows that it has read may be incomplete.
 
 use std::{fmt, ops::Range};
 

@@ -1,6 +1,10 @@
 //! The split of a shard (docs/internals/architecture.md, "Splits"). The parent keeps its id and the lower slots, and a new
 //! child gets the upper ones. The meta shard records the intention, an entry in the parent's log divides the slots, and the
 //! meta shard then lists the child.
+//!
+//! A replica that was absent applies the entry later, or gets snapshots of both halves, the parent's first. An empty
+//! one needs a snapshot, since the log's first entries have commands for the other half. The survivor of a rescue from
+//! before the split gets further entries, which create the children that are lost and drop the slots of the others.
 
 use stentor_proto::{
     ids::{ApplyLevel, META_SHARD, SLOTS, ShardId},

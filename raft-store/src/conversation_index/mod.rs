@@ -2,6 +2,14 @@
 //! index, it is derived from the rows and local to a replica. A checkpoint writes it in the same batch as the rows, and a
 //! replica whose summary is missing or names another checkpoint rebuilds it when it opens. It also holds the entries
 //! of [`crate::directory`].
+//!
+//! ```text
+//! entry     u16 0x8010 │ u32 shard │ see keys.rs
+//! summary   u16 0x8011 │ u32 shard   →   u64 version │ u64 hash of Unicode versions │ u64 term │ u64 index
+//! ```
+//!
+//! A conversation without events or under a legal hold has no expiry entries. Retention reads an app's entries up to
+//! the app's cutoff, so a changed retention needs no change of the index.
 
 mod age;
 mod changes;

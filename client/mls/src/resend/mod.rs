@@ -2,6 +2,10 @@
 //!
 //! Requests and copies wait on the server, so recipient and sender need not be online together. Whatever calls for work leaves
 //! a [mark](due) in the store, and [`Device::resend`] works the marks off.
+//!
+//! The recipient calls `ReportMissing` before the application gets the events, whose receipt would pass them. It then
+//! calls `AskResend`, the sender `ListResendRequests` and `PutCopies`, and the recipient `GetCopies`. A device that
+//! awaits approval only reports. A new device finds what it lacks by reading the history, the latest page first.
 
 mod ask;
 mod budget;

@@ -1,5 +1,7 @@
 //! Applies the events of a conversation to the vault, in the order of the log. The server cannot check encrypted content, so
 //! every receiver checks it here.
+//!
+//! An edit counts only from the message's sender, and an edit of a poll voids its earlier votes.
 
 use prost::Message;
 use stentor_engine::{entities, fields};

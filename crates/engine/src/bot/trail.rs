@@ -1,5 +1,8 @@
 //! The position that the feed's consumer of bots may save. A worker hears of a new bot some seconds after others have begun to
 //! write to it. So the saved position trails behind, and the consumer reads the entries after it again when a bot appears.
+//!
+//! A worker whose settings are older than that delay misses messages for a new bot. Events from before the bot's
+//! creation are left out, since an earlier bot with the same user id may have handled them.
 
 use std::collections::VecDeque;
 

@@ -3,6 +3,10 @@
 //! is no I/O here: the inputs are datagrams, method calls and the time, and the outputs are datagrams.
 //!
 //! Times are in ms of the caller's monotonic clock, except `wall_ms`, which is for display.
+//!
+//! The homes are the gateways that are up and do not drain; without any, the other nodes serve. Of two records of one
+//! device, the higher session number counts, then the later connection. A node greets a new member with both
+//! `PresenceLink` and `Want`, and the response selects links or the protocol of 0.2.0.
 
 mod broadcast;
 mod buckets;

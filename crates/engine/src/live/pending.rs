@@ -1,5 +1,8 @@
 //! The events of one conversation that a gateway has not passed to its sessions yet. A live room collects them into combined
 //! frames. Missed events are read once for all sessions, so that no session has to read a page.
+//!
+//! A stream that has read a page can be ahead of the next combined frame, and takes only its rest. Only a hidden range
+//! among the missed events makes each session read.
 
 use stentor_proto::{
     Bytes,

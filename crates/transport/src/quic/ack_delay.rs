@@ -1,6 +1,9 @@
 //! When packets are acknowledged. With sparse traffic, each delivery would cause an ACK-only packet that costs both sides about
 //! as much as the delivery. A device therefore announces that it acknowledges within [`DEVICE`], and keeps to [`USUAL`] only
 //! once enough bytes are in flight to fill a gateway's smallest congestion window.
+//!
+//! A gateway acknowledges at once on an idle connection. Such a packet is mostly a keep-alive or a cursor move: no
+//! response would carry its acknowledgement, and a timer would cost a second wake-up.
 
 use std::{
     sync::Arc,

@@ -1,6 +1,9 @@
 //! Forwards packets between gateways. A load balancer that hashes addresses may send a device with a new port to another
 //! gateway, which forwards its packets to the connection's owner. Replies take the same path, since the device accepts them
 //! only from the address that it sends to. Paths are bounded in number and expire when unused.
+//!
+//! Each gateway has its own key for stateless resets, since a packet at the wrong gateway must not end a connection
+//! (RFC 9000, section 21.11).
 
 use std::{
     collections::HashMap,

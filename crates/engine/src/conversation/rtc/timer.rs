@@ -1,5 +1,7 @@
 //! Fires a call's timer: ends the ringing and the leases that are over, or notes that a LiveKit room was deleted. The leader
 //! proposes the command, but the entry's time decides what is over.
+//!
+//! Deadlines use the display time, so leases run out if that clock jumps ahead by more than a minute.
 
 use stentor_proto::{
     ids::ApplyLevel,

@@ -1,6 +1,8 @@
 //! The drivers of one port. The kernel picks a socket by the sender's address, so the packets of a device whose address has
 //! changed can arrive at any driver. The connection id names the owner, and the receiving task routes the packet in the owner's
 //! table, without a hand-over between threads.
+//!
+//! No steering program picks the socket, so all connections from one address and port have one driver.
 
 use std::sync::{
     Arc, Weak,
