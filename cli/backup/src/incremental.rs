@@ -2,6 +2,10 @@
 //! a new run. Deleted and expired content is taken out of the old runs, so it leaves with the old backups.
 //!
 //! Events are matched by seq, never by block: replicas divide the same events into different blocks.
+//!
+//! A shard is read whole instead if its leader's journal does not reach back to the previous backup: after a snapshot,
+//! a split, a rescue, the removal of an app's conversations, or a change of both members and leader. The same holds if
+//! a chunk is missing or damaged, or an erasure has changed the chunks.
 
 use std::{
     collections::{BTreeMap, HashMap},
