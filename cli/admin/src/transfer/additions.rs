@@ -1,4 +1,8 @@
 //! Decides what a repeated import adds to a conversation, and builds the commands for it.
+//!
+//! A change in the cluster wins. A vote is left out if its user has voted there, or if the poll has ended or has other
+//! edits. A ban or a mute is left out if a moderator has changed the same, and a ban also if its user joined or got a
+//! role later. A title of Slack or Telegram is left out once the event that set the present one has expired.
 
 use std::collections::{BTreeSet, HashSet};
 

@@ -1,4 +1,7 @@
 //! Converts Slack's export: lists of users and conversations, and a folder per conversation with a file per day.
+//!
+//! An integration becomes the user `NAME (bot)`, and a custom emoji stays `:name:`. A file that was not downloaded
+//! becomes `[file: NAME]` with a link to Slack, without the export's access token.
 
 mod markup;
 mod message;

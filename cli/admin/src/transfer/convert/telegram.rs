@@ -1,4 +1,7 @@
 //! Converts `result.json` of Telegram Desktop: one chat, or an account with its lists of chats.
+//!
+//! A group's name becomes its id and title. A service message becomes an action, such as `added Bob`, and media that
+//! the export lacks a line of text, such as `[photo]`. The export has no unpinning.
 
 mod content;
 
