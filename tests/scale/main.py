@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks that the costs of a cluster do not grow with its data. docs/performance.md has the method.
+"""Checks that the costs of a cluster do not grow with its data. docs/performance.md has the figures.
 
 One cluster of three brokers is measured at a small size, grown, and measured again. Progress goes to stderr, and the
 table and one line of JSON to stdout. The exit code is 1 if a figure fails or could not be measured.

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures what history costs on disk. docs/performance.md has the method.
+"""Measures what history costs on disk. docs/performance.md has the figures.
 
 The exit code is 1 if a limit is missed or a figure could not be measured.
 """
