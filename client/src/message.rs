@@ -105,7 +105,7 @@ pub struct Sent {
     pub stamp_ms: StampMs,
     /// An earlier attempt had already been accepted, and this is its result.
     pub repeat: bool,
-    /// The device's send number for it, or 0 if it used none.
+    /// The device's send number for it, or 0 if it used none, as in an encrypted conversation.
     pub send_no: SendNo,
 }
 
