@@ -2,6 +2,8 @@
 //!
 //! tantivy rewrites and syncs a list of its files whenever it creates one. The folder's listing
 //! serves as that list, which halves the fsyncs of a commit.
+//!
+//! Truncating a mapped file can end the process with `SIGBUS`. The next start rebuilds the index.
 
 use std::{
     fs, io,
