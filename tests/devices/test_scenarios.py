@@ -115,13 +115,17 @@ def test_reactions_at_the_end(ann, bob, chat):
 
 
 def test_joins_at_the_end(ann, bob, chat):
-    """a conversation that ends in 200 joins opens with its messages"""
+    """a conversation that ends in 200 joins opens with its messages, and keeps them"""
     bob.say(chat, "one", "two")
     for number in range(200):
         bob("Conversations/AddParticipant", conversation=chat, user=f"user{number}")
     ann.open()
     ann("show", chat)
     shows(ann, "one", "two")
+    for number in range(200):
+        bob("Conversations/RemoveParticipant", conversation=chat, user=f"user{number}")
+    bob.say(chat, "three")
+    shows(ann, "one", "two", "three")
 
 
 def test_threads(ann, bob, chat):
