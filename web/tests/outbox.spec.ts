@@ -245,15 +245,16 @@ test("in the chat, a text overtakes a photo that is not prepared, and waits for 
   expect(uploads).toBe(3);
 });
 
-test("in the chat, a text waits for a small file and overtakes a large one", async ({ device, visit }) => {
+test("in the chat, a text waits for small files and overtakes a large one", async ({ device, visit }) => {
   const [vic, conversation] = [await device("vic", { encryption: false }), "album"];
   await vic.create({ conversation, kind: GROUP, participants: ["wes"] });
   const [tab, { head }] = [await visit("wes", { more: "open=album" }), await vic.show({ conversation })];
   let release = (): void => {};
   const released = new Promise<void>((resolve) => (release = resolve));
   await tab.page.route("**/files", (route) => released.then(() => route.continue()).catch(() => {}));
-  for (const [name, content] of Object.entries({ large: "x".repeat(9 << 20), small: "x" })) {
-    await pick(tab, plain(`${name}.txt`, content));
+  // More small files than are uploaded at a time.
+  for (const [name, contents] of Object.entries({ large: ["x".repeat(9 << 20)], small: ["x", "y", "z"] })) {
+    await pick(tab, ...contents.map((content, at) => plain(`${name}-${at}.txt`, content)));
     await tab.say(name);
     await tab.say(`after ${name}`);
     await expect(tab.message(`after ${name}`)).toBeVisible();
@@ -262,7 +263,7 @@ test("in the chat, a text waits for a small file and overtakes a large one", asy
   release();
   await expect.poll(() => log(vic, conversation, head)).toHaveLength(4);
   const others = (await log(vic, conversation, head)).filter((line) => line !== "large+file");
-  expect(others).toEqual(["after large", "small+file", "after small"]);
+  expect(others).toEqual(["after large", "small+file+file+file", "after small"]);
 });
 
 test("the chat queues an edit, a reaction, a file and a deletion offline, and sends them after a reload", async ({

@@ -212,14 +212,16 @@ export class Device implements Port {
   }
 
   #cancelSend(send: Send): void {
-    const own = this.#unsent.filter((other) => isSameSend(other.send, send));
-    const edits = this.#unsent.filter((other) => own.length && isEditOf(other.send, send));
-    for (const unsent of [...own, ...edits]) {
+    this.#cancelUnsent((other) => isSameSend(other, send));
+    this.#at(0).down({ type: "cancelSend", send });
+  }
+
+  #cancelUnsent(matches: (send: Send) => boolean): void {
+    for (const unsent of this.#unsent.filter(({ send }) => matches(send))) {
       this.#unsent = this.#unsent.filter((other) => other !== unsent);
       const answer = { refusal: CANCELLED, maybeDone: !!unsent.triedAt };
       this.#output({ type: "answered", ticket: unsent.ticket, answer });
     }
-    this.#at(0).down({ type: "cancelSend", send });
   }
 
   /** A durable device shows and transmits a send only once it is on disk, or the store has failed. The order is kept. */
@@ -322,11 +324,8 @@ export class Device implements Port {
         this.#ended(output.conversation, output.refusal);
         return;
       case "answered":
-        this.#kept.removeSend(output.ticket);
-        if (this.#inherited.delete(output.ticket) && "refusal" in output.answer) {
-          output.answer.maybeDone ||= !JUDGED_IF_ENCRYPTED.includes(output.answer.refusal.reason);
-        }
-        break;
+        this.#answered(output);
+        return;
       case "presence":
         for (const presence of output.users) this.#presence.set(presence.user, presence);
         break;
@@ -338,6 +337,18 @@ export class Device implements Port {
         return;
     }
     this.tell(output);
+  }
+
+  #answered(output: Extract<Up, { type: "answered" }>): void {
+    const { ticket, answer } = output;
+    const message = this.#kept.sends.get(ticket)?.send;
+    this.#kept.removeSend(ticket);
+    if (this.#inherited.delete(ticket) && "refusal" in answer) {
+      answer.maybeDone ||= !JUDGED_IF_ENCRYPTED.includes(answer.refusal.reason);
+    }
+    this.tell(output);
+    // The outbox cancels only the edits that have reached it.
+    if (message && "refusal" in answer) this.#cancelUnsent((send) => isEditOf(send, message));
   }
 
   #skipBacklog(conversation: string, head: bigint): void {

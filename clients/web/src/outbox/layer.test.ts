@@ -63,6 +63,21 @@ test("the time behind an upload and without a connection does not count as an at
   expect(Date.now() - Number(passed("send")[0]?.send.firstTryMs)).toBeLessThan(DAY_MS);
 });
 
+test("an edit made without a connection is cancelled with its uploading message", async () => {
+  const { client, connect, up } = await open();
+  connect();
+  const upload = client.send("c", "tpyo", [FILE]);
+  await expect.poll(() => client.pending.length).toBe(1);
+  const [outgoing, send] = [new OutgoingStore(client), client.pending[0] as Send];
+  up({ type: "status", status: { state: "connecting" } });
+  const edit = outgoing.edit({ conversation: "c", text: "typo" }, send).catch(({ reason }) => reason);
+  await expect.poll(() => client.pending.length).toBe(2);
+  client.cancelSend(send);
+  await expect(upload).rejects.toMatchObject({ reason: "CANCELLED" });
+  await expect.poll(() => client.pending.length).toBe(0);
+  expect(await edit).toBe("CANCELLED");
+});
+
 test.for(["restart", "sleep"])("a change is not repeated a day after its first attempt (%s)", async (pause) => {
   const first = await open();
   first.connect();

@@ -32,6 +32,8 @@ function lane(): (job: () => Promise<void>) => Promise<void> {
 
 /** A voice message does not wait for a film. */
 const LANES = { small: lane(), large: lane() };
+/** A file is prepared ahead of its upload, since its size decides what waits for it. Each decoded photo takes much memory. */
+const PREPARING = lane();
 
 /** One file and its upload, which starts at once. */
 export class Attached {
@@ -54,6 +56,10 @@ export class Attached {
     private readonly prepare: (file: File) => Prepared | Promise<Prepared>,
   ) {
     this.start();
+    void PREPARING(async () => {
+      // The upload reports a failure.
+      if (!this.#stop.signal.aborted) await this.#content().catch(() => {});
+    });
   }
 
   /** After a failure, the upload continues where it was. */
@@ -68,13 +74,6 @@ export class Attached {
         if (!this.#stop.signal.aborted) this.problem.value = uploadProblem(error);
       }),
     );
-  }
-
-  /** What is uploaded. It is prepared once, unless that fails. */
-  content(): Promise<Prepared> {
-    this.#preparing ??= this.#prepare();
-    this.#preparing.catch(() => (this.#preparing = undefined));
-    return this.#preparing;
   }
 
   /** Continues an upload that has given up while there was no connection. */
@@ -93,6 +92,13 @@ export class Attached {
     URL.revokeObjectURL(this.preview.peek());
   }
 
+  /** What is uploaded. It is prepared once, unless that fails. */
+  #content(): Promise<Prepared> {
+    this.#preparing ??= this.#prepare();
+    this.#preparing.catch(() => (this.#preparing = undefined));
+    return this.#preparing;
+  }
+
   async #prepare(): Promise<Prepared> {
     const prepared = await this.prepare(this.source);
     const shown = [FileKind.PICTURE, FileKind.STICKER].includes(prepared.kind) ? prepared.content : prepared.thumbnail;
@@ -104,7 +110,7 @@ export class Attached {
   async #upload(): Promise<void> {
     const { signal } = this.#stop;
     signal.throwIfAborted();
-    const { content, ...options } = await this.content();
+    const { content, ...options } = await this.#content();
     signal.throwIfAborted();
     const file = await uploadFile(this.room.client, this.room.id, content, {
       ...options,
@@ -249,11 +255,7 @@ export class Media {
 
   post(parcel: Parcel): void {
     parcel.isOffline = this.chat.status.peek().state !== "online";
-    if (parcel.isOffline) {
-      this.#queueWaiting(parcel.room);
-      // The lanes are held by uploads that wait for a connection. The upload reports a failure.
-      for (const item of parcel.items) item.content().catch(() => {});
-    }
+    if (parcel.isOffline) this.#queueWaiting(parcel.room);
     this.parcels.value = [...this.parcels.value, parcel];
   }
 
