@@ -54,7 +54,8 @@ func servicesOf(client *Client) Services {
 type ConversationsService struct{ client *Client }
 
 // Create calls Conversations/Create. Creates a direct conversation, a group or a channel. Refused with ALREADY_EXISTS
-// if the id is in use. Either user can repeat the creation of a direct conversation.
+// if the id is in use. Either user can repeat the creation of a direct conversation. The sender of a message request
+// cannot set `details`, or send silent messages (MESSAGE_REQUEST_PENDING).
 func (s ConversationsService) Create(ctx context.Context, request *stentorv1.CreateRequest) (*stentorv1.CreateResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Conversations/Create", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.CreateResponse))
 }
@@ -62,7 +63,8 @@ func (s ConversationsService) Create(ctx context.Context, request *stentorv1.Cre
 // AddParticipant calls Conversations/AddParticipant. Adds a user to a group or channel. Owners manage all roles, admins
 // the roles up to admin, and anyone can leave (otherwise PERMISSION_DENIED). Also refused with ALREADY_PARTICIPANT or
 // BANNED (add), NOT_A_PARTICIPANT (change, remove), LAST_OWNER, TOO_MANY_PARTICIPANTS or DIRECT_IS_FIXED. Under the
-// app's policy, also with NOT_A_CONTACT or TOO_MANY_INVITATIONS (add).
+// app's policy, also with NOT_A_CONTACT or TOO_MANY_INVITATIONS (add). Only admins and owners get BANNED; others get
+// PERMISSION_DENIED.
 func (s ConversationsService) AddParticipant(ctx context.Context, request *stentorv1.ParticipantRequest) (*stentorv1.ParticipantResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Conversations/AddParticipant", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.ParticipantResponse))
 }
@@ -71,7 +73,7 @@ func (s ConversationsService) AddParticipant(ctx context.Context, request *stent
 // Owners manage all roles, admins the roles up to admin, and anyone can leave (otherwise PERMISSION_DENIED). Also
 // refused with ALREADY_PARTICIPANT or BANNED (add), NOT_A_PARTICIPANT (change, remove), LAST_OWNER,
 // TOO_MANY_PARTICIPANTS or DIRECT_IS_FIXED. Under the app's policy, also with NOT_A_CONTACT or TOO_MANY_INVITATIONS
-// (add).
+// (add). Only admins and owners get BANNED; others get PERMISSION_DENIED.
 func (s ConversationsService) RemoveParticipant(ctx context.Context, request *stentorv1.ParticipantRequest) (*stentorv1.ParticipantResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Conversations/RemoveParticipant", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.ParticipantResponse))
 }
@@ -79,7 +81,8 @@ func (s ConversationsService) RemoveParticipant(ctx context.Context, request *st
 // ChangeRole calls Conversations/ChangeRole. Changes a participant's role. Owners manage all roles, admins the roles up
 // to admin, and anyone can leave (otherwise PERMISSION_DENIED). Also refused with ALREADY_PARTICIPANT or BANNED (add),
 // NOT_A_PARTICIPANT (change, remove), LAST_OWNER, TOO_MANY_PARTICIPANTS or DIRECT_IS_FIXED. Under the app's policy,
-// also with NOT_A_CONTACT or TOO_MANY_INVITATIONS (add).
+// also with NOT_A_CONTACT or TOO_MANY_INVITATIONS (add). Only admins and owners get BANNED; others get
+// PERMISSION_DENIED.
 func (s ConversationsService) ChangeRole(ctx context.Context, request *stentorv1.ParticipantRequest) (*stentorv1.ParticipantResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Conversations/ChangeRole", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.ParticipantResponse))
 }
@@ -107,12 +110,14 @@ func (s ConversationsService) ListPublicAll(ctx context.Context, request *stento
 	return items(s.ListPublicPages(ctx, request), (*stentorv1.ListPublicResponse).GetConversations)
 }
 
-// Show calls Conversations/Show. Returns one conversation.
+// Show calls Conversations/Show. Returns one conversation. As in every call, a direct conversation of two other users
+// is UNKNOWN_CONVERSATION, whether it exists or not.
 func (s ConversationsService) Show(ctx context.Context, request *stentorv1.ShowRequest) (*stentorv1.Conversation, error) {
 	return call(ctx, s.client, "/stentor.v1.Conversations/Show", stentorv1.Retry_RETRY_READ, request, new(stentorv1.Conversation))
 }
 
-// List calls Conversations/List. Lists the caller's conversations, each with its read cursor and unread count.
+// List calls Conversations/List. Lists the caller's conversations, each with its read cursor and unread count. A new
+// conversation appears a moment after its creation. The details lack `description` and `conversations`.
 func (s ConversationsService) List(ctx context.Context, request *stentorv1.ListRequest) (*stentorv1.ListResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Conversations/List", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListResponse))
 }
@@ -172,7 +177,7 @@ func (s ConversationsService) ListParticipantsAll(ctx context.Context, request *
 
 // Update calls Conversations/Update. Changes the title, description, picture or custom fields. Allowed for admins,
 // owners and both users of a direct conversation (PERMISSION_DENIED). Refused with BAD_DETAILS (a value is too long or
-// has control characters, or no field is set) or WRONG_VERSION.
+// has control characters, or no field is set) or WRONG_VERSION. An empty text removes a value.
 func (s ConversationsService) Update(ctx context.Context, request *stentorv1.UpdateRequest) (*stentorv1.UpdateResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Conversations/Update", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.UpdateResponse))
 }
@@ -237,7 +242,8 @@ func (s ConversationsService) ListMutesAll(ctx context.Context, request *stentor
 }
 
 // CreateLink calls Conversations/CreateLink. Creates a join link. Creating, listing and revoking links need the invite
-// permission (PERMISSION_DENIED). TOO_MANY_LINKS above 100.
+// permission (PERMISSION_DENIED). TOO_MANY_LINKS above 100. Links of an admin token are never suspended. A repeat
+// returns the token also after the link was revoked.
 func (s ConversationsService) CreateLink(ctx context.Context, request *stentorv1.CreateLinkRequest) (*stentorv1.CreateLinkResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Conversations/CreateLink", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.CreateLinkResponse))
 }
@@ -254,7 +260,8 @@ func (s ConversationsService) RevokeLink(ctx context.Context, request *stentorv1
 }
 
 // Join calls Conversations/Join. Joins with a link, or applies to join if the link needs approval. Idempotent. Refused
-// with UNKNOWN_LINK (a wrong or revoked token), LINK_ENDED, BANNED or TOO_MANY_PARTICIPANTS.
+// with UNKNOWN_LINK (a wrong or revoked token), LINK_ENDED, BANNED or TOO_MANY_PARTICIPANTS. A public conversation
+// without participants cannot be joined until an admin token adds an owner.
 func (s ConversationsService) Join(ctx context.Context, request *stentorv1.JoinRequest) (*stentorv1.JoinResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Conversations/Join", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.JoinResponse))
 }
@@ -311,7 +318,8 @@ func (s ConversationsService) ListInvitedAll(ctx context.Context, request *stent
 }
 
 // AnswerMessageRequest calls Conversations/AnswerMessageRequest. Accepts or declines a direct conversation that a
-// stranger has started. Refused with UNKNOWN_REQUEST unless the caller is a recipient in this direct conversation.
+// stranger has started. Refused with UNKNOWN_REQUEST unless the caller is a recipient in this direct conversation. An
+// acceptance appears as an EVENT_KIND_ROLE_CHANGED with an unchanged role.
 func (s ConversationsService) AnswerMessageRequest(ctx context.Context, request *stentorv1.AnswerMessageRequestRequest) (*stentorv1.AnswerMessageRequestResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Conversations/AnswerMessageRequest", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.AnswerMessageRequestResponse))
 }
@@ -375,9 +383,9 @@ func (s MessagesService) DeleteForMe(ctx context.Context, request *stentorv1.Del
 }
 
 // Signal calls Messages/Signal. Sends an ephemeral signal to the conversation's current followers. A retry can deliver
-// it twice. Needs the send permission. Refused with BODY_TOO_LARGE above 16 KiB. An ephemeral message, such as a typing
-// indicator or call set-up. Devices that currently follow the conversation receive it as Signaled, at most once. It is
-// neither stored nor acknowledged.
+// it twice. Needs the send permission. Refused with BODY_TOO_LARGE above 16 KiB. The caller's own connections get it
+// too. An ephemeral message, such as a typing indicator or call set-up. Devices that currently follow the conversation
+// receive it as Signaled, at most once. It is neither stored nor acknowledged.
 func (s MessagesService) Signal(ctx context.Context, request *stentorv1.Signal) (*stentorv1.SignalResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Messages/Signal", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.SignalResponse))
 }
@@ -427,14 +435,17 @@ func (s MessagesService) ListReactionsAll(ctx context.Context, request *stentorv
 
 // Schedule calls Messages/Schedule. Schedules a message. The cluster sends it even if the caller is offline. Refused
 // like a Send, with BAD_TIME if the time is in the past or more than a year ahead, and with TOO_MANY_SCHEDULED above
-// 1,000 per user or per conversation. In a full conversation each user can still schedule 20, up to 2,000 in all.
+// 1,000 per user or per conversation. In a full conversation each user can still schedule 20, up to 2,000 in all. An
+// author's messages are sent in the order of their times, and then of their scheduling; slow mode delays them. A ban
+// fails all of them.
 func (s MessagesService) Schedule(ctx context.Context, request *stentorv1.ScheduleRequest) (*stentorv1.ScheduleResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Messages/Schedule", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.ScheduleResponse))
 }
 
 // Unschedule calls Messages/Unschedule. Cancels scheduled messages. Works also after the author has left or was muted
 // or banned. Refused with UNKNOWN_EVENT if the message is no longer scheduled, or belongs to another user and the
-// caller lacks the permission to delete messages.
+// caller lacks the permission to delete messages. A message that a moderator cancels stays in its author's list with
+// CANCELLED_BY_MODERATOR; an admin token removes it altogether.
 func (s MessagesService) Unschedule(ctx context.Context, request *stentorv1.UnscheduleRequest) (*stentorv1.UnscheduleResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Messages/Unschedule", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.UnscheduleResponse))
 }
@@ -456,13 +467,14 @@ func (s MessagesService) ListScheduledAll(ctx context.Context, request *stentorv
 }
 
 // History calls Messages/History. Returns a page of a conversation's events. Refused with MALFORMED if both `after_seq`
-// and `before_seq` are set, and with ADMIN_ONLY (see `held`).
+// and `before_seq` are set, and with ADMIN_ONLY (see `held`). Without a bound, it returns the last `limit` events.
 func (s MessagesService) History(ctx context.Context, request *stentorv1.HistoryRequest) (*stentorv1.HistoryResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Messages/History", stentorv1.Retry_RETRY_READ, request, new(stentorv1.HistoryResponse))
 }
 
 // ReadThread calls Messages/ReadThread. Records how far the caller has read the replies to an event. Advances the
-// caller's read position in a thread. Refused with UNKNOWN_EVENT if the event is not visible to them.
+// caller's read position in a thread. Refused with UNKNOWN_EVENT if the event is not visible to them. A thread keeps
+// 5,000 positions; beyond that, the user who moved longest ago has read nothing.
 func (s MessagesService) ReadThread(ctx context.Context, request *stentorv1.ReadThreadRequest) (*stentorv1.ReadThreadResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Messages/ReadThread", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.ReadThreadResponse))
 }
@@ -523,7 +535,9 @@ func (s UsersService) CreateSignInCode(ctx context.Context, request *stentorv1.C
 // CreateDevicePassword calls Users/CreateDevicePassword. Creates a device with a password, for an XMPP client, or
 // replaces the password of such a device. Only this response has the password. A repeat replaces it, so the last
 // response counts. Refused with PERMISSION_DENIED (an admin acts as the user, or the policy allows no such device),
-// ALREADY_EXISTS (the device signs in with tokens), TOO_MANY_PASSWORDS, DEVICE_SIGNED_OUT or NOT_BUILT.
+// ALREADY_EXISTS (the device signs in with tokens), TOO_MANY_PASSWORDS, DEVICE_SIGNED_OUT or NOT_BUILT. Guests and bots
+// cannot create one. The device has the kind of the caller's token, or else `xmpp`, and `Policy.devices_per_kind`
+// applies. An expired password counts towards the limit until its device is removed.
 func (s UsersService) CreateDevicePassword(ctx context.Context, request *stentorv1.CreateDevicePasswordRequest) (*stentorv1.CreateDevicePasswordResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Users/CreateDevicePassword", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.CreateDevicePasswordResponse))
 }
@@ -543,7 +557,8 @@ func (s UsersService) GetProfiles(ctx context.Context, request *stentorv1.GetPro
 // WatchProfiles calls Users/WatchProfiles. Returns profiles, and sends ProfilesChanged when one of them changes. Needs
 // a device's connection (MALFORMED). Adds users to those that the connection watches. It keeps the 1,000 that were
 // named last, until it ends: repeat the call after a reconnect. Refused with TOO_MANY_PARTICIPANTS above 100 users, and
-// with NOT_BUILT below apply level 5.
+// with NOT_BUILT below apply level 5. Notices come at most every 500 ms, and not for changes of
+// `Policy.backend_only_fields` alone.
 func (s UsersService) WatchProfiles(ctx context.Context, request *stentorv1.WatchProfilesRequest) (*stentorv1.WatchProfilesResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Users/WatchProfiles", stentorv1.Retry_RETRY_READ, request, new(stentorv1.WatchProfilesResponse))
 }
@@ -558,7 +573,8 @@ func (s UsersService) RenewToken(ctx context.Context, request *stentorv1.RenewTo
 
 // Search calls Users/Search. Searches the directory: finds users of the caller's app by name or id. The directory has
 // the users who have a profile or have signed in, except suspended ones. Refused with DIRECTORY_OFF, MALFORMED, or
-// NOT_BUILT below apply level 5.
+// NOT_BUILT below apply level 5. Guests and erased users are not found, and blocks have no effect. A query of 1 or 2
+// letters matches an id only at its beginning. If `@name` is in `Policy.backend_only_fields`, users search ids only.
 func (s UsersService) Search(ctx context.Context, request *stentorv1.SearchUsersRequest) (*stentorv1.SearchUsersResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Users/Search", stentorv1.Retry_RETRY_READ, request, new(stentorv1.SearchUsersResponse))
 }
@@ -575,7 +591,7 @@ func (s UsersService) SearchAll(ctx context.Context, request *stentorv1.SearchUs
 
 // SetAvatar calls Users/SetAvatar. Stores or removes a user's picture. Sets the profile's `picture` to `avatar:<hash>`.
 // Any other change of `picture` removes the image. Refused as UpdateProfile is, with BAD_AVATAR, or with NOT_BUILT
-// below apply level 5.
+// below apply level 5. Backups have the image, and exports do not.
 func (s UsersService) SetAvatar(ctx context.Context, request *stentorv1.SetUserAvatarRequest) (*stentorv1.SetAvatarResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Users/SetAvatar", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.SetAvatarResponse))
 }
@@ -678,7 +694,7 @@ func (s PresenceService) Get(ctx context.Context, request *stentorv1.GetPresence
 }
 
 // Set calls Presence/Set. Sets the caller's state and status text. Refused with BODY_TOO_LARGE if the text is too long,
-// and with MALFORMED if it has control characters.
+// and with MALFORMED if it has control characters. It replaces state and text.
 func (s PresenceService) Set(ctx context.Context, request *stentorv1.SetPresenceRequest) (*stentorv1.SetPresenceResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Presence/Set", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.SetPresenceResponse))
 }
@@ -761,7 +777,8 @@ func (s AdminService) PutApp(ctx context.Context, request *stentorv1.PutAppReque
 
 // RemoveApp calls Admin/RemoveApp. Removes an app with its conversations and users, for good. Each call does about a
 // second of the work. Refused with WRONG_APP, PERMISSION_DENIED (the app is configured, or the only one), LEGAL_HOLD,
-// WRONG_VERSION (a conversation is being restored), or MALFORMED (`after` is invalid).
+// WRONG_VERSION (a conversation is being restored), or MALFORMED (`after` is invalid). An app that is created again
+// under the same name counts `seq` from 1.
 func (s AdminService) RemoveApp(ctx context.Context, request *stentorv1.RemoveAppRequest) (*stentorv1.RemoveAppResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/RemoveApp", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.RemoveAppResponse))
 }
@@ -778,7 +795,8 @@ func (s AdminService) FreezeApp(ctx context.Context, request *stentorv1.FreezeAp
 	return call(ctx, s.client, "/stentor.v1.Admin/FreezeApp", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.FreezeAppResponse))
 }
 
-// Revoke calls Admin/Revoke. Revokes tokens of the caller's app and closes the connections that use them.
+// Revoke calls Admin/Revoke. Revokes tokens of the caller's app and closes the connections that use them. The
+// revocation of a user waits up to 1 s.
 func (s AdminService) Revoke(ctx context.Context, request *stentorv1.RevokeRequest) (*stentorv1.RevokeResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/Revoke", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.RevokeResponse))
 }
@@ -879,7 +897,8 @@ func (s AdminService) SetRestoreState(ctx context.Context, request *stentorv1.Se
 
 // RestoreSettings calls Admin/RestoreSettings. Adds an app's signing keys, retention, revocations, configuration and
 // suspensions from a backup. Refused with MALFORMED (more than 256 revocations or suspensions, or a bad key), BAD_ID,
-// BAD_TIME, TOO_MANY_REVOCATIONS or TOO_MANY_SUSPENSIONS.
+// BAD_TIME, TOO_MANY_REVOCATIONS or TOO_MANY_SUSPENSIONS. Outside a restore, another existing app is refused with
+// WRONG_APP, unless the caller is the operator.
 func (s AdminService) RestoreSettings(ctx context.Context, request *stentorv1.RestoreSettingsRequest) (*stentorv1.RestoreSettingsResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/RestoreSettings", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.RestoreSettingsResponse))
 }
@@ -984,8 +1003,9 @@ func (s AdminService) ListSuspensionsAll(ctx context.Context, request *stentorv1
 	return items(s.ListSuspensionsPages(ctx, request), (*stentorv1.ListSuspensionsResponse).GetSuspensions)
 }
 
-// ListUsers calls Admin/ListUsers. Lists the users of the caller's app with their profiles. Refused with MALFORMED, and
-// with NOT_BUILT below apply level 5.
+// ListUsers calls Admin/ListUsers. Lists the users of the caller's app with their profiles, from their first
+// connection, membership or profile change until their erasure. A prefix search reads all users of the app. Refused
+// with MALFORMED, and with NOT_BUILT below apply level 5.
 func (s AdminService) ListUsers(ctx context.Context, request *stentorv1.ListUsersRequest) (*stentorv1.ListUsersResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/ListUsers", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListUsersResponse))
 }
@@ -1029,7 +1049,8 @@ func (s AdminService) GetReport(ctx context.Context, request *stentorv1.GetRepor
 
 // ResolveReport calls Admin/ResolveReport. Dismisses a report, or takes measures and closes it. Of two different
 // decisions, the first one holds. Needs `dismiss` or at least one measure. Refused with UNKNOWN_REPORT,
-// REPORT_RESOLVED, MALFORMED, or as a measure is.
+// REPORT_RESOLVED, MALFORMED, or as a measure is. A repeat takes no measure again. Another decision can replace an
+// interrupted review after 60 s.
 func (s AdminService) ResolveReport(ctx context.Context, request *stentorv1.ResolveReportRequest) (*stentorv1.Report, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/ResolveReport", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.Report))
 }
@@ -1081,7 +1102,8 @@ func (s AdminService) GetPushProviders(ctx context.Context, request *stentorv1.G
 }
 
 // SetPushProviders calls Admin/SetPushProviders. Sets or removes credentials for Web Push, APNs and FCM, and returns
-// the result. It contacts no provider. A section that is not set stays as it is.
+// the result. It contacts no provider. A section that is not set stays as it is. Setting a known bundle id or project
+// replaces only its key. After the default is removed, the next one that is set without `add` takes its place.
 func (s AdminService) SetPushProviders(ctx context.Context, request *stentorv1.SetPushProvidersRequest) (*stentorv1.PushProviders, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/SetPushProviders", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.PushProviders))
 }
@@ -1143,12 +1165,14 @@ func (s AdminService) RotateWebhookSecret(ctx context.Context, request *stentorv
 }
 
 // TestWebhook calls Admin/TestWebhook. Sends one request of the type `webhook.test`, and returns the result. After a
-// success, failing deliveries are retried at once.
+// success, failing deliveries are retried at once. A broker sends the test, with a timeout of at most 5 s, so its
+// network and its `[outbound]` apply.
 func (s AdminService) TestWebhook(ctx context.Context, request *stentorv1.TestWebhookRequest) (*stentorv1.TestWebhookResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/TestWebhook", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.TestWebhookResponse))
 }
 
-// ListDeadLetters calls Admin/ListDeadLetters. Lists the deliveries that a webhook has given up.
+// ListDeadLetters calls Admin/ListDeadLetters. Lists the deliveries that a webhook has given up. Dead letters keep
+// their ids when a shard is split. A listing whose pages span a split can repeat some.
 func (s AdminService) ListDeadLetters(ctx context.Context, request *stentorv1.ListDeadLettersRequest) (*stentorv1.ListDeadLettersResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/ListDeadLetters", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListDeadLettersResponse))
 }
@@ -1212,7 +1236,9 @@ func (s AdminService) ListBots(ctx context.Context, request *stentorv1.ListBotsR
 }
 
 // UpdateBot calls Admin/UpdateBot. Changes a bot's scopes or mini-app origins, or disables it. All nodes follow within
-// 5 s. Unset fields are unchanged. Refused with UNKNOWN_BOT, or as CreateBotRequest.
+// 5 s. Unset fields are unchanged. Refused with UNKNOWN_BOT, or as CreateBotRequest. Disabling the bot or removing a
+// scope also ends its waiting calls and streams, as a new token does. Its file addresses end with its token or with
+// FILES.
 func (s AdminService) UpdateBot(ctx context.Context, request *stentorv1.UpdateBotRequest) (*stentorv1.Bot, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/UpdateBot", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.Bot))
 }
@@ -1282,8 +1308,9 @@ func (s FeedService) CreateGroup(ctx context.Context, request *stentorv1.GroupTo
 	return call(ctx, s.client, "/stentor.v1.Feed/CreateGroup", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.GroupTokenResponse))
 }
 
-// ReplaceToken calls Feed/ReplaceToken. Returns a new token for a group. All nodes refuse the old one within 5 s.
-// Refused with ALREADY_EXISTS or TOO_MANY_GROUPS by CreateGroup, and with UNKNOWN_CONSUMER by ReplaceToken.
+// ReplaceToken calls Feed/ReplaceToken. Returns a new token for a group. All nodes refuse the old one within 5 s. The
+// position stays. Refused with ALREADY_EXISTS or TOO_MANY_GROUPS by CreateGroup, and with UNKNOWN_CONSUMER by
+// ReplaceToken.
 func (s FeedService) ReplaceToken(ctx context.Context, request *stentorv1.GroupTokenRequest) (*stentorv1.GroupTokenResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Feed/ReplaceToken", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.GroupTokenResponse))
 }
@@ -1305,13 +1332,15 @@ func (s FeedService) DeleteGroup(ctx context.Context, request *stentorv1.DeleteG
 }
 
 // Pull calls Feed/Pull. Waits for the next entries. It is not served on a device's connection. Refused with
-// UNKNOWN_CONSUMER, FEED_EXPIRED or FEED_TAKEN. After FEED_TAKEN, pull without a position.
+// UNKNOWN_CONSUMER, FEED_EXPIRED or FEED_TAKEN. After FEED_TAKEN, pull without a position. With a wait below 250 ms
+// every shard is read, so a loop costs less with a longer one.
 func (s FeedService) Pull(ctx context.Context, request *stentorv1.PullRequest) (*stentorv1.PullResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Feed/Pull", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.PullResponse))
 }
 
 // Ack calls Feed/Ack. Saves a position durably. A later consumer starts there. Refused with UNKNOWN_CONSUMER, or with
-// FEED_TAKEN if another consumer has taken the part.
+// FEED_TAKEN if another consumer has taken the part. It waits for a log entry, of which a node writes at most one per
+// shard and consumer every 200 ms.
 func (s FeedService) Ack(ctx context.Context, request *stentorv1.AckRequest) (*stentorv1.AckResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Feed/Ack", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.AckResponse))
 }
@@ -1327,7 +1356,8 @@ func (s PushService) GetKey(ctx context.Context, request *stentorv1.GetPushKeyRe
 
 // Register calls Push/Register. Sets a device's push token. Call it at each start of the app. Refused with
 // BAD_PUSH_TOKEN, ADDRESS_DENIED, BAD_TIME (`time_zone`) or PUSH_NOT_CONFIGURED. A user has up to 16 tokens; a further
-// one replaces the oldest.
+// one replaces the oldest. Without `shared`, it takes the token from another user of the app. The index for that
+// forgets old tokens beyond about a billion per app, or 4 million below apply level 6.
 func (s PushService) Register(ctx context.Context, request *stentorv1.RegisterPushRequest) (*stentorv1.PushSettings, error) {
 	return call(ctx, s.client, "/stentor.v1.Push/Register", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.PushSettings))
 }
@@ -1364,7 +1394,8 @@ func (s PushService) Test(ctx context.Context, request *stentorv1.TestPushReques
 type SearchService struct{ client *Client }
 
 // Messages calls Search/Messages. Finds messages that the caller can read now. Refused with NO_SEARCH_INDEX, SEARCH_OFF
-// or SEARCH_UNAVAILABLE.
+// or SEARCH_UNAVAILABLE. A user's search of all conversations includes archived ones, but no declined message request.
+// A search in one conversation skips no shard.
 func (s SearchService) Messages(ctx context.Context, request *stentorv1.SearchRequest) (*stentorv1.SearchResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Search/Messages", stentorv1.Retry_RETRY_READ, request, new(stentorv1.SearchResponse))
 }
@@ -1384,7 +1415,9 @@ type ModerationService struct{ client *Client }
 
 // Report calls Moderation/Report. Reports a message, a user or a conversation to the app's admins. The response says
 // nothing about other reports. Refused with UNKNOWN_EVENT (the message is deleted or hidden from the caller), BAD_KIND
-// (the event is no message), TOO_MANY_REPORTS or MALFORMED.
+// (the event is no message), TOO_MANY_REPORTS or MALFORMED. A user's second complaint about a target adds nothing,
+// unless the message was edited since. After a review, the user can report a user or a conversation again, but not the
+// same version of a message.
 func (s ModerationService) Report(ctx context.Context, request *stentorv1.ReportRequest) (*stentorv1.ReportResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Moderation/Report", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.ReportResponse))
 }
@@ -1394,7 +1427,8 @@ type CallsService struct{ client *Client }
 
 // Start calls Calls/Start. Starts a call with the caller's device in it. If one is running, the device joins it. Needs
 // a token with a device (UNKNOWN_DEVICE) and the send permission (PERMISSION_DENIED, MUTED, MESSAGE_REQUEST_PENDING).
-// Also refused like JoinCallRequest, and with NO_TURN_SERVER (`relay_only`) or MALFORMED (a time out of range).
+// Also refused like JoinCallRequest, and with NO_TURN_SERVER (`relay_only`) or MALFORMED (a time out of range). The
+// first start fixes the mode and `relay_only`. Nobody is rung while LiveKit is down.
 func (s CallsService) Start(ctx context.Context, request *stentorv1.StartCallRequest) (*stentorv1.JoinCallResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Calls/Start", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.JoinCallResponse))
 }
@@ -1407,13 +1441,15 @@ func (s CallsService) Join(ctx context.Context, request *stentorv1.JoinCallReque
 }
 
 // Decline calls Calls/Decline. Stops the ringing on all devices of the caller. It changes nothing if the call has ended
-// or does not ring for the caller.
+// or does not ring for the caller. Of an answer and a decline on two devices of a user, the first counts; in a group,
+// the answer always joins.
 func (s CallsService) Decline(ctx context.Context, request *stentorv1.DeclineCallRequest) (*stentorv1.CallResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Calls/Decline", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.CallResponse))
 }
 
 // Leave calls Calls/Leave. Removes the caller's device, or a user's devices, from a call. It changes nothing if the
-// call has ended or the device is not in it.
+// call has ended or the device is not in it. Anybody can name their own `user`, which frees a direct call from a
+// crashed device. Moderators remove users up to their own role, and those can join again.
 func (s CallsService) Leave(ctx context.Context, request *stentorv1.LeaveCallRequest) (*stentorv1.CallResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Calls/Leave", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.CallResponse))
 }
@@ -1425,12 +1461,13 @@ func (s CallsService) End(ctx context.Context, request *stentorv1.EndCallRequest
 }
 
 // Renew calls Calls/Renew. Extends the lease of the caller's device, and returns new credentials for the present room.
-// Refused with CALL_ENDED or NOT_IN_CALL.
+// Refused with CALL_ENDED or NOT_IN_CALL. After MEDIA_UNAVAILABLE, the lease has been extended.
 func (s CallsService) Renew(ctx context.Context, request *stentorv1.RenewCallRequest) (*stentorv1.JoinCallResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Calls/Renew", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.JoinCallResponse))
 }
 
-// Get calls Calls/Get. Returns the running call of a conversation.
+// Get calls Calls/Get. Returns the running call of a conversation. Where subscribers are concealed, the response names
+// no user to a subscriber who is not in the call.
 func (s CallsService) Get(ctx context.Context, request *stentorv1.GetCallRequest) (*stentorv1.CallResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Calls/Get", stentorv1.Retry_RETRY_READ, request, new(stentorv1.CallResponse))
 }
@@ -1620,13 +1657,14 @@ func (s BotsService) ListInConversation(ctx context.Context, request *stentorv1.
 
 // PressButton calls Bots/PressButton. Presses a button of a bot's message. The bot's answer arrives as a signal.
 // Refused with UNKNOWN_EVENT, UNKNOWN_BUTTON (the message has no button with this data), UNKNOWN_BOT (its sender is no
-// bot, or has left) or INBOX_FULL.
+// bot, or has left) or INBOX_FULL. A user who is muted, or blocks the bot in their direct conversation, cannot press.
+// The inbox recognizes a retry by the last 16 client ids of each user.
 func (s BotsService) PressButton(ctx context.Context, request *stentorv1.PressButtonRequest) (*stentorv1.QueuedUpdate, error) {
 	return call(ctx, s.client, "/stentor.v1.Bots/PressButton", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.QueuedUpdate))
 }
 
 // Invoke calls Bots/Invoke. Sends a command to a bot alone. It is no message of the conversation. Refused with
-// UNKNOWN_BOT, INBOX_FULL, or like a Send.
+// UNKNOWN_BOT, INBOX_FULL, or like a Send. The inbox stores the text until the bot confirms it.
 func (s BotsService) Invoke(ctx context.Context, request *stentorv1.InvokeRequest) (*stentorv1.QueuedUpdate, error) {
 	return call(ctx, s.client, "/stentor.v1.Bots/Invoke", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.QueuedUpdate))
 }
@@ -1730,7 +1768,8 @@ type PaymentsService struct{ client *Client }
 
 // Checkout calls Payments/Checkout. Begins a payment of an invoice, and returns the provider's page for it. Refused
 // with UNKNOWN_EVENT, BAD_KIND (no invoice), NO_PAYMENT_PROVIDER, ALREADY_PAID or CHECKOUT_REFUSED (the seller has
-// refused, or has not answered within 10 s).
+// refused, or has not answered within 10 s). A user has at most one unpaid payment per invoice, which each checkout
+// returns. A bot that is disabled, has lost its scope or has left the conversation takes no checkout.
 func (s PaymentsService) Checkout(ctx context.Context, request *stentorv1.CheckoutRequest) (*stentorv1.CheckoutResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Payments/Checkout", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.CheckoutResponse))
 }

@@ -1513,6 +1513,8 @@ func (x *ListReactionsRequest) GetLimit() uint32 {
 	return 0
 }
 
+// Users who left or were banned stay in the list, and erased users do not. Changes between two pages do not skip or
+// repeat other entries.
 type ListReactionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Reactions ordered by their text, then votes ordered by option; each group is ordered by user.
@@ -1635,6 +1637,8 @@ func (x *UserReaction) GetChoice() uint32 {
 	return 0
 }
 
+// The stream of an admin token covers only its user's time as a participant, with all events about links, applicants, bans
+// and subscribers.
 type SubscribeRequest struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
 	Conversation      string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`                                         // empty: all of the caller's conversations, including those joined later
@@ -2042,7 +2046,9 @@ func (x *Device) GetPasswordExpiresMs() uint64 {
 }
 
 // Refused with PERMISSION_DENIED (an admin acts as the user, or the policy allows no such device), ALREADY_EXISTS (the
-// device signs in with tokens), TOO_MANY_PASSWORDS, DEVICE_SIGNED_OUT or NOT_BUILT.
+// device signs in with tokens), TOO_MANY_PASSWORDS, DEVICE_SIGNED_OUT or NOT_BUILT. Guests and bots cannot create one.
+// The device has the kind of the caller's token, or else `xmpp`, and `Policy.devices_per_kind` applies. An expired
+// password counts towards the limit until its device is removed.
 type CreateDevicePasswordRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Device        string                 `protobuf:"bytes,1,opt,name=device,proto3" json:"device,omitempty"`
@@ -2550,7 +2556,7 @@ type FindConversationsRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Prefix string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"` // conversation id prefix
 	// Only those whose details have all of these custom fields with exactly these values; at most 8 (MALFORMED). An index
-	// finds them. Refused with NOT_BUILT below apply level 6.
+	// finds them. Refused with NOT_BUILT below apply level 6. The rarest value bounds the cost.
 	Fields        map[string]string `protobuf:"bytes,730,rep,name=fields,proto3" json:"fields,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	WithFields    bool              `protobuf:"varint,731,opt,name=with_fields,json=withFields,proto3" json:"with_fields,omitempty"`       // the details also have their custom fields
 	After         string            `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`                                      // `next` of the previous page
@@ -3371,7 +3377,7 @@ func (x *EraseUserRequest) GetAfter() []byte {
 	return nil
 }
 
-// What this call erased.
+// What this call erased. It does not count again what a lost attempt has removed.
 type EraseUserResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Next          []byte                 `protobuf:"bytes,1,opt,name=next,proto3" json:"next,omitempty"`                    // empty: the erasure is complete
@@ -4669,7 +4675,8 @@ func (*SetRestoreStateResponse) Descriptor() ([]byte, []int) {
 }
 
 // Refused with MALFORMED (more than 256 revocations or suspensions, or a bad key), BAD_ID, BAD_TIME,
-// TOO_MANY_REVOCATIONS or TOO_MANY_SUSPENSIONS.
+// TOO_MANY_REVOCATIONS or TOO_MANY_SUSPENSIONS. Outside a restore, another existing app is refused with WRONG_APP,
+// unless the caller is the operator.
 type RestoreSettingsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Settings      *AppSettings           `protobuf:"bytes,1,opt,name=settings,proto3" json:"settings,omitempty"`
@@ -6472,7 +6479,8 @@ func (*FreezeAppResponse) Descriptor() ([]byte, []int) {
 }
 
 // Refused with WRONG_APP, PERMISSION_DENIED (the app is configured, or the only one), LEGAL_HOLD, WRONG_VERSION (a
-// conversation is being restored), or MALFORMED (`after` is invalid).
+// conversation is being restored), or MALFORMED (`after` is invalid). An app that is created again under the same name
+// counts `seq` from 1.
 type RemoveAppRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	App           string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`     // the caller's app; the operator may name any
@@ -6594,6 +6602,7 @@ func (x *RemoveAppResponse) GetUsers() uint64 {
 	return 0
 }
 
+// The revocation of a user waits up to 1 s.
 type RevokeRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	User   string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`     // revoke the tokens issued to this user so far
@@ -8555,13 +8564,15 @@ type Policy struct {
 	BackendCreatesGroups   bool                   `protobuf:"varint,1,opt,name=backend_creates_groups,json=backendCreatesGroups,proto3" json:"backend_creates_groups,omitempty"` // users cannot create groups
 	BackendCreatesChannels bool                   `protobuf:"varint,2,opt,name=backend_creates_channels,json=backendCreatesChannels,proto3" json:"backend_creates_channels,omitempty"`
 	BackendCreatesDirect   bool                   `protobuf:"varint,3,opt,name=backend_creates_direct,json=backendCreatesDirect,proto3" json:"backend_creates_direct,omitempty"`
-	BackendChoosesIds      bool                   `protobuf:"varint,4,opt,name=backend_chooses_ids,json=backendChoosesIds,proto3" json:"backend_chooses_ids,omitempty"`                  // users cannot name the id of a new group or channel
-	AddUsers               Reach                  `protobuf:"varint,5,opt,name=add_users,json=addUsers,proto3,enum=stentor.v1.Reach" json:"add_users,omitempty"`                         // whom a user may add to a group or channel
-	DirectMessages         Reach                  `protobuf:"varint,6,opt,name=direct_messages,json=directMessages,proto3,enum=stentor.v1.Reach" json:"direct_messages,omitempty"`       // with whom a user may start a direct conversation
-	BackendWrittenFields   []string               `protobuf:"bytes,7,rep,name=backend_written_fields,json=backendWrittenFields,proto3" json:"backend_written_fields,omitempty"`          // profile fields that only the backend writes; also `@name`, `@picture`
-	BackendOnlyFields      []string               `protobuf:"bytes,8,rep,name=backend_only_fields,json=backendOnlyFields,proto3" json:"backend_only_fields,omitempty"`                   // profile fields that only the backend writes and reads
-	ListSubscribers        Role                   `protobuf:"varint,9,opt,name=list_subscribers,json=listSubscribers,proto3,enum=stentor.v1.Role" json:"list_subscribers,omitempty"`     // the minimum role to learn who is in a channel
-	MentionEverybody       Role                   `protobuf:"varint,10,opt,name=mention_everybody,json=mentionEverybody,proto3,enum=stentor.v1.Role" json:"mention_everybody,omitempty"` // the minimum role to mention everybody in a group or channel
+	BackendChoosesIds      bool                   `protobuf:"varint,4,opt,name=backend_chooses_ids,json=backendChoosesIds,proto3" json:"backend_chooses_ids,omitempty"`              // users cannot name the id of a new group or channel
+	AddUsers               Reach                  `protobuf:"varint,5,opt,name=add_users,json=addUsers,proto3,enum=stentor.v1.Reach" json:"add_users,omitempty"`                     // whom a user may add to a group or channel
+	DirectMessages         Reach                  `protobuf:"varint,6,opt,name=direct_messages,json=directMessages,proto3,enum=stentor.v1.Reach" json:"direct_messages,omitempty"`   // with whom a user may start a direct conversation
+	BackendWrittenFields   []string               `protobuf:"bytes,7,rep,name=backend_written_fields,json=backendWrittenFields,proto3" json:"backend_written_fields,omitempty"`      // profile fields that only the backend writes; also `@name`, `@picture`
+	BackendOnlyFields      []string               `protobuf:"bytes,8,rep,name=backend_only_fields,json=backendOnlyFields,proto3" json:"backend_only_fields,omitempty"`               // profile fields that only the backend writes and reads
+	ListSubscribers        Role                   `protobuf:"varint,9,opt,name=list_subscribers,json=listSubscribers,proto3,enum=stentor.v1.Role" json:"list_subscribers,omitempty"` // the minimum role to learn who is in a channel
+	// The minimum role to mention everybody in a group or channel. A scheduled message follows the policy of the time it
+	// was scheduled.
+	MentionEverybody Role `protobuf:"varint,10,opt,name=mention_everybody,json=mentionEverybody,proto3,enum=stentor.v1.Role" json:"mention_everybody,omitempty"`
 	// How many devices of a kind a user may have signed in; 0: none. All kinds without an entry share the entry `*`,
 	// which defaults to 1. Empty: unlimited.
 	DevicesPerKind map[string]uint32 `protobuf:"bytes,11,rep,name=devices_per_kind,json=devicesPerKind,proto3" json:"devices_per_kind,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
@@ -8745,7 +8756,7 @@ func (x *Policy) GetDevicePasswordDays() uint32 {
 
 // How the tokens of an app are verified (docs/security.md). Setting them is refused with MALFORMED, ALREADY_EXISTS
 // (another app has the issuer) or PERMISSION_DENIED (the brokers' configuration sets them, or they would refuse the
-// caller's own token).
+// caller's own token). To replace an issuer, remove it first.
 type TokenRules struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Issuer    string                 `protobuf:"bytes,1,opt,name=issuer,proto3" json:"issuer,omitempty"`       // the required `iss`; empty: any. Tokens of this issuer need no `app` claim
@@ -9909,10 +9920,11 @@ func (x *AppUsage) GetUnmeasuredShards() uint32 {
 // Refused with TOO_MANY_CONTACTS, with PERMISSION_DENIED if the caller blocks the user, and with MALFORMED if the user
 // is the caller. A request is declined automatically if the user blocks the caller or has 1,000 unanswered requests.
 type RequestContactRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
-	Owner         string                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`        // whose contacts; empty: the caller's. Any other user needs an admin token (ADMIN_ONLY)
-	Accepted      bool                   `protobuf:"varint,3,opt,name=accepted,proto3" json:"accepted,omitempty"` // the two become contacts without an answer; needs an admin token (ADMIN_ONLY)
+	state protoimpl.MessageState `protogen:"open.v1"`
+	User  string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Owner string                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"` // whose contacts; empty: the caller's. Any other user needs an admin token (ADMIN_ONLY)
+	// The two become contacts without an answer; needs an admin token (ADMIN_ONLY). A block by either prevents it.
+	Accepted      bool `protobuf:"varint,3,opt,name=accepted,proto3" json:"accepted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10418,6 +10430,8 @@ func (x *ListInvitationsResponse) GetPartial() bool {
 	return false
 }
 
+// An invitation ends when it is declined, withdrawn or replaced by a second one, when the invitee is banned, added or erased,
+// and when the inviter leaves, is banned or is erased.
 type ReceivedInvitation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
@@ -10861,7 +10875,8 @@ func (x *InvitedUser) GetLapsed() bool {
 	return false
 }
 
-// Refused with UNKNOWN_REQUEST unless the caller is a recipient in this direct conversation.
+// Refused with UNKNOWN_REQUEST unless the caller is a recipient in this direct conversation. An acceptance appears as
+// an EVENT_KIND_ROLE_CHANGED with an unchanged role.
 type AnswerMessageRequestRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
@@ -11287,7 +11302,9 @@ type InboxEntry struct {
 	// As in a list, except that sending counts as reading: `read` is at least the seq of the caller's last message.
 	Conversation *Conversation `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
 	LastMessage  *Event        `protobuf:"bytes,2,opt,name=last_message,json=lastMessage,proto3" json:"last_message,omitempty"` // as in history; unset if the caller sees none
-	ActivityMs   uint64        `protobuf:"varint,3,opt,name=activity_ms,json=activityMs,proto3" json:"activity_ms,omitempty"`   // the time of the last message, or of the caller's joining if there was none since
+	// The time of the last message, or of the caller's joining if there was none since. The start of a call counts as a
+	// message, and a silent message does not.
+	ActivityMs uint64 `protobuf:"varint,3,opt,name=activity_ms,json=activityMs,proto3" json:"activity_ms,omitempty"`
 	// When the next message after `read` vanishes; 0: none does. No event tells of it, so read the entry again then.
 	VanishesMs    uint64 `protobuf:"varint,280,opt,name=vanishes_ms,json=vanishesMs,proto3" json:"vanishes_ms,omitempty"`
 	LastCall      *Event `protobuf:"bytes,500,opt,name=last_call,json=lastCall,proto3" json:"last_call,omitempty"` // the start or end of the latest call, if it is newer than `last_message`
@@ -12487,7 +12504,9 @@ func (x *PublicConversation) GetLive() bool {
 }
 
 // The directory has the users who have a profile or have signed in, except suspended ones. Refused with DIRECTORY_OFF,
-// MALFORMED, or NOT_BUILT below apply level 5.
+// MALFORMED, or NOT_BUILT below apply level 5. Guests and erased users are not found, and blocks have no effect.
+// A query of 1 or 2 letters matches an id only at its beginning. If `@name` is in `Policy.backend_only_fields`, users
+// search ids only.
 type SearchUsersRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// At most 256 bytes; empty: everybody. Each word must begin a word of the name, or each a word of the id. Case, accents
@@ -12705,6 +12724,7 @@ func (x *FoundUser) GetBot() bool {
 
 // Adds users to those that the connection watches. It keeps the 1,000 that were named last, until it ends: repeat the
 // call after a reconnect. Refused with TOO_MANY_PARTICIPANTS above 100 users, and with NOT_BUILT below apply level 5.
+// Notices come at most every 500 ms, and not for changes of `Policy.backend_only_fields` alone.
 type WatchProfilesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Users         []string               `protobuf:"bytes,1,rep,name=users,proto3" json:"users,omitempty"`
@@ -12908,7 +12928,7 @@ func (x *RenewTokenResponse) GetExpiresMs() uint64 {
 }
 
 // Sets the profile's `picture` to `avatar:<hash>`. Any other change of `picture` removes the image. Refused as
-// UpdateProfile is, with BAD_AVATAR, or with NOT_BUILT below apply level 5.
+// UpdateProfile is, with BAD_AVATAR, or with NOT_BUILT below apply level 5. Backups have the image, and exports do not.
 type SetUserAvatarRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`   // empty: the caller; any other user needs an admin token (ADMIN_ONLY)
@@ -13517,7 +13537,8 @@ type File struct {
 	Sender       string                 `protobuf:"bytes,12,opt,name=sender,proto3" json:"sender,omitempty"`
 	Seq          uint64                 `protobuf:"varint,13,opt,name=seq,proto3" json:"seq,omitempty"` // of its message; 0: not sent yet
 	// Addresses that need no authorization header, relative to a gateway's base URL. They work for the caller alone,
-	// until `url_expires_ms` or the loss of access.
+	// until `url_expires_ms` (TOKEN_EXPIRED), the loss of access (UNKNOWN_FILE), a revocation (TOKEN_REVOKED) or a
+	// suspension (USER_SUSPENDED). They stay the same for one token within one hour of the clock.
 	Url           string   `protobuf:"bytes,14,opt,name=url,proto3" json:"url,omitempty"`
 	ThumbnailUrl  string   `protobuf:"bytes,15,opt,name=thumbnail_url,json=thumbnailUrl,proto3" json:"thumbnail_url,omitempty"` // empty without a thumbnail
 	UrlExpiresMs  uint64   `protobuf:"varint,16,opt,name=url_expires_ms,json=urlExpiresMs,proto3" json:"url_expires_ms,omitempty"`
@@ -14603,6 +14624,7 @@ func (x *DeleteGroupResponse) GetExisted() bool {
 }
 
 // Refused with UNKNOWN_CONSUMER, FEED_EXPIRED or FEED_TAKEN. After FEED_TAKEN, pull without a position.
+// With a wait below 250 ms every shard is read, so a loop costs less with a longer one.
 type PullRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
@@ -14773,6 +14795,7 @@ func (x *PullResponse) GetMissed() bool {
 }
 
 // Refused with UNKNOWN_CONSUMER, or with FEED_TAKEN if another consumer has taken the part.
+// It waits for a log entry, of which a node writes at most one per shard and consumer every 200 ms.
 type AckRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
@@ -14861,7 +14884,8 @@ func (*AckResponse) Descriptor() ([]byte, []int) {
 	return file_stentor_v1_api_proto_rawDescGZIP(), []int{221}
 }
 
-// Selects entries of the feed. An entry must pass all three conditions.
+// Selects entries of the feed. An entry must pass all three conditions. An unknown type is refused. Entries of a
+// deleted conversation pass every kind, presence ignores prefix and kinds, and a test passes every filter.
 type DeliveryFilter struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Type names such as `message.created`, or groups such as `message.*`. Empty: all types except `presence.*`.
@@ -14923,7 +14947,9 @@ func (x *DeliveryFilter) GetConversationKinds() []ConversationKind {
 	return nil
 }
 
-// In an update, unset fields are unchanged.
+// In an update, unset fields are unchanged. Workers follow within 5 s, also for entries that are waiting. The masked
+// URL stands for the stored one; a changed URL needs the password again. Without text, events lack content, entities,
+// custom fields and details.
 type WebhookSettings struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Url           *string                `protobuf:"bytes,1,opt,name=url,proto3,oneof" json:"url,omitempty"`                                       // at most 1 KiB; responses mask its password
@@ -15643,6 +15669,7 @@ func (x *RotateWebhookSecretRequest) GetClientId() string {
 	return ""
 }
 
+// A broker sends the test, with a timeout of at most 5 s, so its network and its `[outbound]` apply.
 type TestWebhookRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Webhook       string                 `protobuf:"bytes,1,opt,name=webhook,proto3" json:"webhook,omitempty"`
@@ -15848,6 +15875,7 @@ func (x *DeadLetter) GetError() string {
 	return ""
 }
 
+// Dead letters keep their ids when a shard is split. A listing whose pages span a split can repeat some.
 type ListDeadLettersRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Webhook       string                 `protobuf:"bytes,1,opt,name=webhook,proto3" json:"webhook,omitempty"`
@@ -16380,6 +16408,7 @@ func (*SetKafkaSinkResponse) Descriptor() ([]byte, []int) {
 	return file_stentor_v1_api_proto_rawDescGZIP(), []int{245}
 }
 
+// Below apply level 6, it is stored without `language`, `data_only`, `bundle_id` and `project_id`.
 type PushToken struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Provider      PushProvider           `protobuf:"varint,1,opt,name=provider,proto3,enum=stentor.v1.PushProvider" json:"provider,omitempty"`
@@ -16565,7 +16594,8 @@ func (x *PushPreferences) GetMutedUntilMs() uint64 {
 	return 0
 }
 
-// A daily period without notifications, in minutes after local midnight, below 1,440. It can span midnight. Equal values: none.
+// A daily period without notifications, in minutes after local midnight, below 1,440. It can span midnight. Equal
+// values: none. It follows the wall clock in each device's time zone.
 type QuietHours struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	StartMinute   uint32                 `protobuf:"varint,1,opt,name=start_minute,json=startMinute,proto3" json:"start_minute,omitempty"`
@@ -16867,7 +16897,8 @@ func (x *GetPushKeyResponse) GetVapidKey() string {
 }
 
 // Refused with BAD_PUSH_TOKEN, ADDRESS_DENIED, BAD_TIME (`time_zone`) or PUSH_NOT_CONFIGURED. A user has up to 16 tokens; a
-// further one replaces the oldest.
+// further one replaces the oldest. Without `shared`, it takes the token from another user of the app. The index for
+// that forgets old tokens beyond about a billion per app, or 4 million below apply level 6.
 type RegisterPushRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
@@ -17231,6 +17262,8 @@ func (x *ExplainPushResponse) GetDevices() []*PushDecision {
 	return nil
 }
 
+// For a past message, the recorded attempts decide. Without a record, as after a change of leader, `reason` comes from
+// the present state, and `message` says so.
 type PushDecision struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Device        string                 `protobuf:"bytes,1,opt,name=device,proto3" json:"device,omitempty"`
@@ -17490,7 +17523,9 @@ func (x *TestPushResponse) GetAttempts() []*PushAttempt {
 	return nil
 }
 
-// What a device gets, as JSON. Numbers are JSON numbers, and empty fields are left out.
+// What a device gets, as JSON. Numbers are JSON numbers, and empty fields are left out. Messages that are due together
+// cause one notification: of the latest mention, or else of the latest message. If counting the badge takes more than
+// 2 s, it follows separately. Only the latest 100 due messages are considered.
 type PushPayload struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
 	App               string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
@@ -17902,7 +17937,8 @@ func (*GetPushProvidersRequest) Descriptor() ([]byte, []int) {
 	return file_stentor_v1_api_proto_rawDescGZIP(), []int{267}
 }
 
-// A section that is not set stays as it is.
+// A section that is not set stays as it is. Setting a known bundle id or project replaces only its key. After the
+// default is removed, the next one that is set without `add` takes its place.
 type SetPushProvidersRequest struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Vapid           *SetVapid              `protobuf:"bytes,1,opt,name=vapid,proto3" json:"vapid,omitempty"`
@@ -18004,7 +18040,11 @@ func (x *SetPushProvidersRequest) GetTranslations() map[string]*PushTexts {
 	return nil
 }
 
-// The wording of notifications in one language (docs/features/push.md, "Translations").
+// The wording of notifications in one language (docs/features/push.md, "Translations"). The keys are hidden, deleted,
+// picture, video, audio, voice, sticker, file, poll, location, contact, tasks, event, invoice, reminder, call,
+// call_video, call_missed, call_missed_video, test_title, test, and separator for the colon and space in "Ann: Photo".
+// For `zh-Hant-TW`, each text comes from `zh-Hant-TW`, `zh-Hant`, `zh`, the language `default` or English, in this
+// order. Devices in English skip `default`. Tags ignore case.
 type PushTexts struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Texts         map[string]string      `protobuf:"bytes,1,rep,name=texts,proto3" json:"texts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by key, such as picture or call_missed; each has at most 200 bytes
@@ -18049,7 +18089,8 @@ func (x *PushTexts) GetTexts() map[string]string {
 	return nil
 }
 
-// The identity of the app at Web Push services. An app without a key gets a new one.
+// The identity of the app at Web Push services. An app without a key gets a new one. The default subject is
+// `mailto:admin@example.com`. One with `localhost` is refused, as Safari's service would refuse it.
 type SetVapid struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Subject       string                 `protobuf:"bytes,1,opt,name=subject,proto3" json:"subject,omitempty"`                          // a contact: an email address or an https URL; empty keeps the present one
@@ -18575,6 +18616,8 @@ func (x *FcmProvider) GetDataOnly() bool {
 	return false
 }
 
+// A user's search of all conversations includes archived ones, but no declined message request. A search in one
+// conversation skips no shard.
 type SearchRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Query string                 `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"` // any text: words, "phrases" and prefixes*; it can be empty if a filter is set
@@ -19403,6 +19446,7 @@ func (x *PutWordFilterRequest) GetFilter() *WordFilter {
 	return nil
 }
 
+// Responses mask a password in `url`. The masked URL stands for the stored one; a changed URL needs the password again.
 type SendHook struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Url           string                 `protobuf:"bytes,1,opt,name=url,proto3" json:"url,omitempty"`
@@ -19569,7 +19613,8 @@ func (x *SetSendHookResponse) GetSecret() string {
 }
 
 // Refused with UNKNOWN_EVENT (the message is deleted or hidden from the caller), BAD_KIND (the event is no message),
-// TOO_MANY_REPORTS or MALFORMED.
+// TOO_MANY_REPORTS or MALFORMED. A user's second complaint about a target adds nothing, unless the message was edited
+// since. After a review, the user can report a user or a conversation again, but not the same version of a message.
 type ReportRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`                         // alone: the reported conversation; with `user`: where it happened
@@ -20310,6 +20355,7 @@ func (x *GetReportResponse) GetContext() []*Event {
 }
 
 // Needs `dismiss` or at least one measure. Refused with UNKNOWN_REPORT, REPORT_RESOLVED, MALFORMED, or as a measure is.
+// A repeat takes no measure again. Another decision can replace an interrupted review after 60 s.
 type ResolveReportRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -20394,7 +20440,8 @@ func (x *ResolveReportRequest) GetForMs() uint64 {
 	return 0
 }
 
-// One administrative or moderating act.
+// One administrative or moderating act. Each item of a batch and each measure of a review has its own record. A retry adds
+// none. An act in steps, such as a backup, has one, and a new one after a pause of 10 minutes.
 type AuditRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"` // ascending within a log
@@ -20408,7 +20455,7 @@ type AuditRecord struct {
 	Seq           uint64                 `protobuf:"varint,9,opt,name=seq,proto3" json:"seq,omitempty"`                          // a message of the conversation
 	User          string                 `protobuf:"bytes,10,opt,name=user,proto3" json:"user,omitempty"`                        // the affected user
 	Detail        string                 `protobuf:"bytes,11,opt,name=detail,proto3" json:"detail,omitempty"`                    // other fields of the request, without texts and secrets
-	Result        string                 `protobuf:"bytes,12,opt,name=result,proto3" json:"result,omitempty"`                    // "OK", or a refusal's reason
+	Result        string                 `protobuf:"bytes,12,opt,name=result,proto3" json:"result,omitempty"`                    // "OK", or a refusal's reason; OUTCOME_UNKNOWN if the caller has disconnected
 	Erased        bool                   `protobuf:"varint,13,opt,name=erased,proto3" json:"erased,omitempty"`                   // an erased user's id was removed from this record
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -20972,6 +21019,7 @@ func (x *CallDevice) GetJoinedSeq() uint64 {
 
 // Needs a token with a device (UNKNOWN_DEVICE) and the send permission (PERMISSION_DENIED, MUTED, MESSAGE_REQUEST_PENDING).
 // Also refused like JoinCallRequest, and with NO_TURN_SERVER (`relay_only`) or MALFORMED (a time out of range).
+// The first start fixes the mode and `relay_only`. Nobody is rung while LiveKit is down.
 type StartCallRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
@@ -21142,6 +21190,8 @@ func (x *JoinCallRequest) GetClientId() string {
 	return ""
 }
 
+// The credentials for TURN are valid for 24 hours, and the LiveKit token for 10 minutes. A repeat with the same client id
+// is refused once the device has left.
 type JoinCallResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Call          *CallState             `protobuf:"bytes,1,opt,name=call,proto3" json:"call,omitempty"`
@@ -21339,7 +21389,8 @@ func (x *LiveKitAccess) GetToken() string {
 	return ""
 }
 
-// It changes nothing if the call has ended or does not ring for the caller.
+// It changes nothing if the call has ended or does not ring for the caller. Of an answer and a decline on two devices of a
+// user, the first counts; in a group, the answer always joins.
 type DeclineCallRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
@@ -21400,7 +21451,8 @@ func (x *DeclineCallRequest) GetBusy() bool {
 	return false
 }
 
-// It changes nothing if the call has ended or the device is not in it.
+// It changes nothing if the call has ended or the device is not in it. Anybody can name their own `user`, which frees a
+// direct call from a crashed device. Moderators remove users up to their own role, and those can join again.
 type LeaveCallRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
@@ -21522,7 +21574,7 @@ func (x *EndCallRequest) GetCall() uint64 {
 	return 0
 }
 
-// Refused with CALL_ENDED or NOT_IN_CALL.
+// Refused with CALL_ENDED or NOT_IN_CALL. After MEDIA_UNAVAILABLE, the lease has been extended.
 type RenewCallRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
@@ -21591,6 +21643,7 @@ func (x *RenewCallRequest) GetLeaseMs() uint32 {
 	return 0
 }
 
+// Where subscribers are concealed, the response names no user to a subscriber who is not in the call.
 type GetCallRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
@@ -22037,7 +22090,7 @@ func (x *GetGroupRequest) GetUptoRemoval() bool {
 	return false
 }
 
-// For a conversation that is not encrypted, only `head` is set.
+// For a conversation that is not encrypted, only `head` is set. A viewer of a live room gets an empty response.
 type GetGroupResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	EncryptedSeq  uint64                 `protobuf:"varint,1,opt,name=encrypted_seq,json=encryptedSeq,proto3" json:"encrypted_seq,omitempty"` // messages from this seq on are encrypted
@@ -24812,7 +24865,8 @@ func (x *ListBotsResponse) GetInboxes() map[string]*BotInbox {
 	return nil
 }
 
-// Unset fields are unchanged. Refused with UNKNOWN_BOT, or as CreateBotRequest.
+// Unset fields are unchanged. Refused with UNKNOWN_BOT, or as CreateBotRequest. Disabling the bot or removing a scope also
+// ends its waiting calls and streams, as a new token does. Its file addresses end with its token or with FILES.
 type UpdateBotRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
@@ -25403,7 +25457,8 @@ func (x *ConversationBot) GetReadsAll() bool {
 }
 
 // Refused with UNKNOWN_EVENT, UNKNOWN_BUTTON (the message has no button with this data), UNKNOWN_BOT (its sender is no bot,
-// or has left) or INBOX_FULL.
+// or has left) or INBOX_FULL. A user who is muted, or blocks the bot in their direct conversation, cannot press. The inbox
+// recognizes a retry by the last 16 client ids of each user.
 type PressButtonRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
@@ -25472,7 +25527,7 @@ func (x *PressButtonRequest) GetClientId() string {
 	return ""
 }
 
-// Refused with UNKNOWN_BOT, INBOX_FULL, or like a Send.
+// Refused with UNKNOWN_BOT, INBOX_FULL, or like a Send. The inbox stores the text until the bot confirms it.
 type InvokeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
@@ -26236,6 +26291,7 @@ type SetBotWebhookRequest struct {
 	Url      string                 `protobuf:"bytes,1,opt,name=url,proto3" json:"url,omitempty"`            // empty: remove the webhook
 	Telegram bool                   `protobuf:"varint,2,opt,name=telegram,proto3" json:"telegram,omitempty"` // deliver the updates of Telegram's Bot API
 	// With `telegram`, the value of `X-Telegram-Bot-Api-Secret-Token`; otherwise a key `whsec_…` that signs the requests.
+	// The former is optional, with up to 256 letters, digits, `_` or `-`. The latter has 24 to 64 bytes in base64.
 	Secret         string          `protobuf:"bytes,3,opt,name=secret,proto3" json:"secret,omitempty"`
 	AllowedUpdates *AllowedUpdates `protobuf:"bytes,4,opt,name=allowed_updates,json=allowedUpdates,proto3" json:"allowed_updates,omitempty"` // unset: unchanged
 	KeepUrl        bool            `protobuf:"varint,5,opt,name=keep_url,json=keepUrl,proto3" json:"keep_url,omitempty"`                     // change only `allowed_updates`
@@ -26683,7 +26739,7 @@ func (x *AppendTextRequest) GetText() string {
 type AppendTextResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The bytes that the leader holds. A part replaces what follows its offset, and is dropped if it would leave a gap. If this
-	// is below the part's end, as after an election, continue from here.
+	// is below the part's end, as after an election, continue from here. A part loses its last word if a word filter lists it.
 	Length        uint32 `protobuf:"varint,1,opt,name=length,proto3" json:"length,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -27055,6 +27111,7 @@ func (x *GetCardsResponse) GetRemaining() []uint64 {
 	return nil
 }
 
+// Where subscribers are concealed, a reader gets the counts, and no name but the reader's own.
 type CardState struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`                                 // of the card's message
@@ -27483,6 +27540,7 @@ func (x *GetCalendarFileRequest) GetSeq() uint64 {
 	return 0
 }
 
+// It names no participant. Its UID stays and its SEQUENCE grows with each edit, so a calendar replaces the older entry.
 type CalendarFile struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -27652,7 +27710,8 @@ func (x *Payment) GetPayload() string {
 }
 
 // Refused with UNKNOWN_EVENT, BAD_KIND (no invoice), NO_PAYMENT_PROVIDER, ALREADY_PAID or CHECKOUT_REFUSED (the seller has
-// refused, or has not answered within 10 s).
+// refused, or has not answered within 10 s). A user has at most one unpaid payment per invoice, which each checkout returns.
+// A bot that is disabled, has lost its scope or has left the conversation takes no checkout.
 type CheckoutRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`

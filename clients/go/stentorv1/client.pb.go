@@ -464,28 +464,34 @@ type Send struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	Conversation string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
 	// The device's send counter in this conversation, from 1. Refused with OUT_OF_ORDER if it leaves a gap, and with
-	// SEND_NO_TAKEN if a different send used it.
+	// SEND_NO_TAKEN if a different send used it. It needs a token with a device. A retry may lack `reply_to` and
+	// `entities`, which nodes of the first release drop.
 	SendNo uint64 `protobuf:"varint,2,opt,name=send_no,json=sendNo,proto3" json:"send_no,omitempty"`
 	// The device has stored the response to every send up to this number; a retry of one is refused with
 	// DEDUP_WINDOW_PASSED. Must be below `send_no` (MALFORMED).
 	DoneNo uint64 `protobuf:"varint,3,opt,name=done_no,json=doneNo,proto3" json:"done_no,omitempty"`
 	// Optional idempotency key of 1-64 bytes (BAD_ID). A retry returns the first response; a different request with the
-	// same key is refused with CLIENT_ID_REUSED.
+	// same key is refused with CLIENT_ID_REUSED. The key covers every field except `sent_at_ms`, `first_try_ms` and the
+	// send numbers.
 	ClientId string `protobuf:"bytes,4,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
 	// With `client_id`: the time of the first attempt; 0 if unknown. Refused with FIRST_TRY_IN_FUTURE, or with
 	// DEDUP_WINDOW_PASSED if the server no longer has the keys of that time.
-	FirstTryMs     uint64        `protobuf:"varint,5,opt,name=first_try_ms,json=firstTryMs,proto3" json:"first_try_ms,omitempty"`
-	Kind           EventKind     `protobuf:"varint,6,opt,name=kind,proto3,enum=stentor.v1.EventKind" json:"kind,omitempty"`       // message (default) or action; BAD_KIND for others
-	ContentType    string        `protobuf:"bytes,7,opt,name=content_type,json=contentType,proto3" json:"content_type,omitempty"` // empty: text/plain; charset=utf-8
-	SentAtMs       uint64        `protobuf:"varint,8,opt,name=sent_at_ms,json=sentAtMs,proto3" json:"sent_at_ms,omitempty"`
-	Body           []byte        `protobuf:"bytes,9,opt,name=body,proto3" json:"body,omitempty"`
-	ExpectVersion  *uint64       `protobuf:"varint,10,opt,name=expect_version,json=expectVersion,proto3,oneof" json:"expect_version,omitempty"` // refused with WRONG_VERSION if the conversation's version differs
-	ExpectEpoch    *uint64       `protobuf:"varint,11,opt,name=expect_epoch,json=expectEpoch,proto3,oneof" json:"expect_epoch,omitempty"`       // refused with WRONG_EPOCH if its epoch differs
-	Text           string        `protobuf:"bytes,12,opt,name=text,proto3" json:"text,omitempty"`                                               // instead of the body
-	ReplyTo        uint64        `protobuf:"varint,13,opt,name=reply_to,json=replyTo,proto3" json:"reply_to,omitempty"`                         // seq of the event replied to (UNKNOWN_EVENT, TOO_MANY_REPLIES); 0: not a reply
-	VanishAfterMs  uint64        `protobuf:"varint,14,opt,name=vanish_after_ms,json=vanishAfterMs,proto3" json:"vanish_after_ms,omitempty"`     // delete the message after this time, 5 s to a year; 0: the conversation's setting
-	VanishFromRead bool          `protobuf:"varint,15,opt,name=vanish_from_read,json=vanishFromRead,proto3" json:"vanish_from_read,omitempty"`  // count from the first read by another participant; needs vanish_after_ms (BAD_TIME)
-	Entities       []*TextEntity `protobuf:"bytes,16,rep,name=entities,proto3" json:"entities,omitempty"`                                       // at most 100 and 2 KiB, all within the text (BAD_ENTITY)
+	FirstTryMs    uint64    `protobuf:"varint,5,opt,name=first_try_ms,json=firstTryMs,proto3" json:"first_try_ms,omitempty"`
+	Kind          EventKind `protobuf:"varint,6,opt,name=kind,proto3,enum=stentor.v1.EventKind" json:"kind,omitempty"`       // message (default) or action; BAD_KIND for others
+	ContentType   string    `protobuf:"bytes,7,opt,name=content_type,json=contentType,proto3" json:"content_type,omitempty"` // empty: text/plain; charset=utf-8
+	SentAtMs      uint64    `protobuf:"varint,8,opt,name=sent_at_ms,json=sentAtMs,proto3" json:"sent_at_ms,omitempty"`
+	Body          []byte    `protobuf:"bytes,9,opt,name=body,proto3" json:"body,omitempty"`
+	ExpectVersion *uint64   `protobuf:"varint,10,opt,name=expect_version,json=expectVersion,proto3,oneof" json:"expect_version,omitempty"` // refused with WRONG_VERSION if the conversation's version differs
+	ExpectEpoch   *uint64   `protobuf:"varint,11,opt,name=expect_epoch,json=expectEpoch,proto3,oneof" json:"expect_epoch,omitempty"`       // refused with WRONG_EPOCH if its epoch differs
+	Text          string    `protobuf:"bytes,12,opt,name=text,proto3" json:"text,omitempty"`                                               // instead of the body
+	ReplyTo       uint64    `protobuf:"varint,13,opt,name=reply_to,json=replyTo,proto3" json:"reply_to,omitempty"`                         // seq of the event replied to (UNKNOWN_EVENT, TOO_MANY_REPLIES); 0: not a reply
+	// Delete the message after this time, 5 s to a year; 0: the conversation's setting. Its end is rounded up to a step
+	// of 1/64 of the time, from 1 s to 1 hour.
+	VanishAfterMs uint64 `protobuf:"varint,14,opt,name=vanish_after_ms,json=vanishAfterMs,proto3" json:"vanish_after_ms,omitempty"`
+	// Count from the first read by another participant; needs vanish_after_ms (BAD_TIME). Reading does not count while a
+	// direct conversation is blocked.
+	VanishFromRead bool          `protobuf:"varint,15,opt,name=vanish_from_read,json=vanishFromRead,proto3" json:"vanish_from_read,omitempty"`
+	Entities       []*TextEntity `protobuf:"bytes,16,rep,name=entities,proto3" json:"entities,omitempty"` // at most 100 and 2 KiB, all within the text (BAD_ENTITY)
 	// Custom fields: at most 32, with names of 1-64 bytes, and 2 KiB together with the entities (BAD_FIELDS). This and the
 	// next two are refused with NOT_BUILT below apply level 5. The field `stentor.push_text` replaces the text of the
 	// push notification, and `stentor.push_silent` suppresses it.
@@ -2158,7 +2164,8 @@ func (x *UserPresence) GetLastSeenMs() uint64 {
 	return 0
 }
 
-// Refused with BODY_TOO_LARGE if the text is too long, and with MALFORMED if it has control characters.
+// Refused with BODY_TOO_LARGE if the text is too long, and with MALFORMED if it has control characters. It replaces
+// state and text.
 type SetPresenceRequest struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	State          PresenceState          `protobuf:"varint,1,opt,name=state,proto3,enum=stentor.v1.PresenceState" json:"state,omitempty"` // unspecified or online: derived from the devices; offline: appear offline
@@ -2271,19 +2278,21 @@ func (*SetPresenceResponse) Descriptor() ([]byte, []int) {
 	return file_stentor_v1_client_proto_rawDescGZIP(), []int{21}
 }
 
-// Refused with MALFORMED if both `after_seq` and `before_seq` are set, and with ADMIN_ONLY (see `held`).
+// Refused with MALFORMED if both `after_seq` and `before_seq` are set, and with ADMIN_ONLY (see `held`). Without a
+// bound, it returns the last `limit` events.
 type HistoryRequest struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	Conversation string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
 	AfterSeq     *uint64                `protobuf:"varint,2,opt,name=after_seq,json=afterSeq,proto3,oneof" json:"after_seq,omitempty"`    // return the events after this seq
 	BeforeSeq    *uint64                `protobuf:"varint,3,opt,name=before_seq,json=beforeSeq,proto3,oneof" json:"before_seq,omitempty"` // return the last `limit` events before this seq, still in ascending order
 	Limit        uint32                 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`                                // maximum number of items; 0: as many as fit in a response
-	Linearizable bool                   `protobuf:"varint,5,opt,name=linearizable,proto3" json:"linearizable,omitempty"`
-	AtLeastSeq   uint64                 `protobuf:"varint,6,opt,name=at_least_seq,json=atLeastSeq,proto3" json:"at_least_seq,omitempty"`
-	WithDeleted  bool                   `protobuf:"varint,7,opt,name=with_deleted,json=withDeleted,proto3" json:"with_deleted,omitempty"`      // return deleted messages as events without content instead of hidden ranges
-	WithErasures bool                   `protobuf:"varint,150,opt,name=with_erasures,json=withErasures,proto3" json:"with_erasures,omitempty"` // return events of RELATION_ERASED instead of hidden ranges
-	Held         bool                   `protobuf:"varint,8,opt,name=held,proto3" json:"held,omitempty"`                                       // return deleted content that a legal hold preserves; needs an admin token
-	Thread       uint64                 `protobuf:"varint,9,opt,name=thread,proto3" json:"thread,omitempty"`                                   // return only replies to this event (UNKNOWN_EVENT), at most 100; their seqs have gaps
+	// See every write that was acknowledged before the call, independent of clocks.
+	Linearizable bool   `protobuf:"varint,5,opt,name=linearizable,proto3" json:"linearizable,omitempty"`
+	AtLeastSeq   uint64 `protobuf:"varint,6,opt,name=at_least_seq,json=atLeastSeq,proto3" json:"at_least_seq,omitempty"`
+	WithDeleted  bool   `protobuf:"varint,7,opt,name=with_deleted,json=withDeleted,proto3" json:"with_deleted,omitempty"`      // return deleted messages as events without content instead of hidden ranges
+	WithErasures bool   `protobuf:"varint,150,opt,name=with_erasures,json=withErasures,proto3" json:"with_erasures,omitempty"` // return events of RELATION_ERASED instead of hidden ranges
+	Held         bool   `protobuf:"varint,8,opt,name=held,proto3" json:"held,omitempty"`                                       // return deleted content that a legal hold preserves; needs an admin token
+	Thread       uint64 `protobuf:"varint,9,opt,name=thread,proto3" json:"thread,omitempty"`                                   // return only replies to this event (UNKNOWN_EVENT), at most 100; their seqs have gaps
 	// The next three cannot be combined with `thread`, and the last two not with each other or with a bound (MALFORMED).
 	MessagesOnly bool     `protobuf:"varint,170,opt,name=messages_only,json=messagesOnly,proto3" json:"messages_only,omitempty"` // leave out other events and hidden ranges; a page can be empty although `more` is set
 	AroundMs     *uint64  `protobuf:"varint,171,opt,name=around_ms,json=aroundMs,proto3,oneof" json:"around_ms,omitempty"`       // return `limit` items (0: 100), half of them from this time on
@@ -2435,7 +2444,8 @@ func (x *HistoryRequest) GetWithoutThreadReplies() bool {
 	return false
 }
 
-// Refused with ALREADY_EXISTS if the id is in use. Either user can repeat the creation of a direct conversation.
+// Refused with ALREADY_EXISTS if the id is in use. Either user can repeat the creation of a direct conversation. The
+// sender of a message request cannot set `details`, or send silent messages (MESSAGE_REQUEST_PENDING).
 type CreateRequest struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	Conversation string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`                   // empty: the server assigns an id (a direct conversation's is deterministic)
@@ -2577,6 +2587,7 @@ func (x *CreateRequest) GetEncrypted() bool {
 // Owners manage all roles, admins the roles up to admin, and anyone can leave (otherwise PERMISSION_DENIED). Also
 // refused with ALREADY_PARTICIPANT or BANNED (add), NOT_A_PARTICIPANT (change, remove), LAST_OWNER,
 // TOO_MANY_PARTICIPANTS or DIRECT_IS_FIXED. Under the app's policy, also with NOT_A_CONTACT or TOO_MANY_INVITATIONS (add).
+// Only admins and owners get BANNED; others get PERMISSION_DENIED.
 type ParticipantRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
@@ -3132,7 +3143,7 @@ func (x *EndPollRequest) GetClientId() string {
 }
 
 // Allowed for admins, owners and both users of a direct conversation (PERMISSION_DENIED). Refused with BAD_DETAILS (a
-// value is too long or has control characters, or no field is set) or WRONG_VERSION.
+// value is too long or has control characters, or no field is set) or WRONG_VERSION. An empty text removes a value.
 type UpdateRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
@@ -3202,6 +3213,7 @@ func (x *UpdateRequest) GetClientId() string {
 }
 
 // Advances the caller's read position in a thread. Refused with UNKNOWN_EVENT if the event is not visible to them.
+// A thread keeps 5,000 positions; beyond that, the user who moved longest ago has read nothing.
 type ReadThreadRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
@@ -3395,7 +3407,8 @@ func (x *CountReceiptsResponse) GetCounts() []*ReceiptCount {
 	return nil
 }
 
-// How many participants have received an event, and how many have read it.
+// How many participants have received an event, and how many have read it. A channel also counts users who have left, and
+// tells apart only its newest 4,096 positions. In a group, a user counts again after returning.
 type ReceiptCount struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
@@ -3458,6 +3471,8 @@ func (x *ReceiptCount) GetRead() uint32 {
 
 // Refused like a Send, with BAD_TIME if the time is in the past or more than a year ahead, and with TOO_MANY_SCHEDULED
 // above 1,000 per user or per conversation. In a full conversation each user can still schedule 20, up to 2,000 in all.
+// An author's messages are sent in the order of their times, and then of their scheduling; slow mode delays them. A ban
+// fails all of them.
 type ScheduleRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Message       *Send                  `protobuf:"bytes,1,opt,name=message,proto3" json:"message,omitempty"` // without `send_no`, `client_id` and preconditions
@@ -3563,7 +3578,8 @@ func (x *ScheduleResponse) GetId() uint64 {
 }
 
 // Works also after the author has left or was muted or banned. Refused with UNKNOWN_EVENT if the message is no longer
-// scheduled, or belongs to another user and the caller lacks the permission to delete messages.
+// scheduled, or belongs to another user and the caller lacks the permission to delete messages. A message that a
+// moderator cancels stays in its author's list with CANCELLED_BY_MODERATOR; an admin token removes it altogether.
 type UnscheduleRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
@@ -3953,6 +3969,7 @@ func (x *ScheduledMessage) GetFiles() []string {
 	return nil
 }
 
+// At apply level 4, a repeat reports the conversation's current `version`.
 type UpdateResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
@@ -4057,6 +4074,7 @@ func (x *RelateResponse) GetSeq() uint64 {
 	return 0
 }
 
+// As in every call, a direct conversation of two other users is UNKNOWN_CONVERSATION, whether it exists or not.
 type ShowRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
@@ -4109,6 +4127,7 @@ func (x *ShowRequest) GetLinearizable() bool {
 	return false
 }
 
+// A new conversation appears a moment after its creation. The details lack `description` and `conversations`.
 type ListRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	After         string                 `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
@@ -4853,7 +4872,8 @@ func (x *Mute) GetUntilMs() uint64 {
 	return 0
 }
 
-// Creating, listing and revoking links need the invite permission (PERMISSION_DENIED). TOO_MANY_LINKS above 100.
+// Creating, listing and revoking links need the invite permission (PERMISSION_DENIED). TOO_MANY_LINKS above 100. Links
+// of an admin token are never suspended. A repeat returns the token also after the link was revoked.
 type CreateLinkRequest struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	Conversation string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
@@ -5133,7 +5153,8 @@ func (x *RevokeLinkRequest) GetClientId() string {
 	return ""
 }
 
-// Refused with UNKNOWN_LINK (a wrong or revoked token), LINK_ENDED, BANNED or TOO_MANY_PARTICIPANTS.
+// Refused with UNKNOWN_LINK (a wrong or revoked token), LINK_ENDED, BANNED or TOO_MANY_PARTICIPANTS. A public
+// conversation without participants cannot be joined until an admin token adds an owner.
 type JoinRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Token string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
@@ -7801,6 +7822,7 @@ func (x *Related) GetUnreadReplies() uint32 {
 	return 0
 }
 
+// In a repeat, `invited` and `left_out` follow the contacts and blocks of that moment.
 type CreateResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`

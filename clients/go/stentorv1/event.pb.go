@@ -541,13 +541,13 @@ type CallReason int32
 
 const (
 	CallReason_CALL_REASON_UNSPECIFIED CallReason = 0
-	CallReason_CALL_REASON_HUNG_UP     CallReason = 1
+	CallReason_CALL_REASON_HUNG_UP     CallReason = 1 // somebody left or ended an answered call
 	CallReason_CALL_REASON_MISSED      CallReason = 2 // nobody answered in time
-	CallReason_CALL_REASON_CANCELLED   CallReason = 3 // the caller left before anybody answered
-	CallReason_CALL_REASON_DECLINED    CallReason = 4
-	CallReason_CALL_REASON_BUSY        CallReason = 5
+	CallReason_CALL_REASON_CANCELLED   CallReason = 3 // the caller left, or a moderator ended the call, before anybody answered
+	CallReason_CALL_REASON_DECLINED    CallReason = 4 // of ENDED: all callees declined
+	CallReason_CALL_REASON_BUSY        CallReason = 5 // of ENDED: all callees declined, the last one with `busy`
 	CallReason_CALL_REASON_TIMEOUT     CallReason = 6 // a device did not renew its lease
-	CallReason_CALL_REASON_REMOVED     CallReason = 7 // by a moderator, a ban, a mute, a block or a revoked token
+	CallReason_CALL_REASON_REMOVED     CallReason = 7 // by a moderator, a ban, a mute, a block or a revoked token; or the last callee left the group
 )
 
 // Enum value maps for CallReason.
@@ -606,7 +606,7 @@ type FileKind int32
 
 const (
 	FileKind_FILE_KIND_UNSPECIFIED FileKind = 0 // a plain file, offered for download
-	FileKind_FILE_KIND_PICTURE     FileKind = 1 // JPEG, PNG, WebP or GIF
+	FileKind_FILE_KIND_PICTURE     FileKind = 1 // JPEG, PNG, WebP or GIF; HEIC or AVIF with its sender's thumbnail
 	FileKind_FILE_KIND_VIDEO       FileKind = 2
 	FileKind_FILE_KIND_AUDIO       FileKind = 3
 	FileKind_FILE_KIND_VOICE       FileKind = 4 // a voice message
@@ -665,7 +665,7 @@ type EntityKind int32
 const (
 	EntityKind_ENTITY_KIND_UNSPECIFIED   EntityKind = 0
 	EntityKind_ENTITY_KIND_MENTION       EntityKind = 1 // `value` is the user id
-	EntityKind_ENTITY_KIND_MENTION_ALL   EntityKind = 2
+	EntityKind_ENTITY_KIND_MENTION_ALL   EntityKind = 2 // does not count for users who join later
 	EntityKind_ENTITY_KIND_LINK          EntityKind = 3 // `value` is the URL: http, https, mailto or tel
 	EntityKind_ENTITY_KIND_CODE          EntityKind = 4 // `value` optionally names the language
 	EntityKind_ENTITY_KIND_SPOILER       EntityKind = 5
@@ -893,7 +893,8 @@ func (EncryptionMode) EnumDescriptor() ([]byte, []int) {
 	return file_stentor_v1_event_proto_rawDescGZIP(), []int{13}
 }
 
-// Which messages cause a push notification.
+// Which messages cause a push notification. Mentions include those of everybody. A conversation's level ends when the
+// user leaves.
 type PushLevel int32
 
 const (
@@ -1739,6 +1740,8 @@ func (x *CardChange) GetReminder() bool {
 
 // A step of a call. The event's sender and device have taken it; both are empty for a timeout. The event's subject is the
 // user who has left or was removed, or in the end of a call the user who started it. Calls/Get has the present state.
+// Concealed subscribers and outsiders get neither sender nor subject. The step that ends a call appends only ENDED. The
+// deletion of a conversation ends its call without an event.
 type CallChange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Call          uint64                 `protobuf:"varint,1,opt,name=call,proto3" json:"call,omitempty"` // the call's id: the seq of its first event
@@ -2206,13 +2209,14 @@ func (x *Details) GetOpenTo() string {
 
 // The result of a poll. A poll is a message of type application/vnd.stentor.poll+json with the body {"question":…,
 // "options":[…], "choices":1, "ends_ms":…}. The last two keys are optional: how many options a voter can choose, and
-// when the poll ends.
+// when the poll ends. It has up to 100 options. A message with an invalid body is no poll.
 type PollResult struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Votes         []uint32               `protobuf:"varint,1,rep,packed,name=votes,proto3" json:"votes,omitempty"` // votes per option; trailing options without votes can be missing
-	Own           []uint32               `protobuf:"varint,2,rep,packed,name=own,proto3" json:"own,omitempty"`     // the reader's choices
-	Voters        uint32                 `protobuf:"varint,3,opt,name=voters,proto3" json:"voters,omitempty"`
-	Ended         bool                   `protobuf:"varint,4,opt,name=ended,proto3" json:"ended,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Votes  []uint32               `protobuf:"varint,1,rep,packed,name=votes,proto3" json:"votes,omitempty"` // votes per option; trailing options without votes can be missing
+	Own    []uint32               `protobuf:"varint,2,rep,packed,name=own,proto3" json:"own,omitempty"`     // the reader's choices
+	Voters uint32                 `protobuf:"varint,3,opt,name=voters,proto3" json:"voters,omitempty"`
+	// Set only by Messages/EndPoll; compare `ends_ms` with the clock.
+	Ended         bool `protobuf:"varint,4,opt,name=ended,proto3" json:"ended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

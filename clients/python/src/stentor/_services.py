@@ -85,28 +85,30 @@ class Conversations:
 
     def create(self, request: v1.CreateRequest | None = None, *, timeout: float | None = None) -> v1.CreateResponse:
         """Creates a direct conversation, a group or a channel. Refused with ALREADY_EXISTS if the id is in use. Either
-        user can repeat the creation of a direct conversation."""
+        user can repeat the creation of a direct conversation. The sender of a message request cannot set `details`,
+        or send silent messages (MESSAGE_REQUEST_PENDING)."""
         return self._client._call(Method("/stentor.v1.Conversations/Create", v1.RETRY_KEYED, v1.CreateRequest, v1.CreateResponse), request, timeout)
 
     def add_participant(self, request: v1.ParticipantRequest | None = None, *, timeout: float | None = None) -> v1.ParticipantResponse:
         """Adds a user to a group or channel. Owners manage all roles, admins the roles up to admin, and anyone can
         leave (otherwise PERMISSION_DENIED). Also refused with ALREADY_PARTICIPANT or BANNED (add), NOT_A_PARTICIPANT
         (change, remove), LAST_OWNER, TOO_MANY_PARTICIPANTS or DIRECT_IS_FIXED. Under the app's policy, also with
-        NOT_A_CONTACT or TOO_MANY_INVITATIONS (add)."""
+        NOT_A_CONTACT or TOO_MANY_INVITATIONS (add). Only admins and owners get BANNED; others get PERMISSION_DENIED."""
         return self._client._call(Method("/stentor.v1.Conversations/AddParticipant", v1.RETRY_KEYED, v1.ParticipantRequest, v1.ParticipantResponse), request, timeout)
 
     def remove_participant(self, request: v1.ParticipantRequest | None = None, *, timeout: float | None = None) -> v1.ParticipantResponse:
         """Removes a participant. Callers leave by removing themselves. Owners manage all roles, admins the roles up to
         admin, and anyone can leave (otherwise PERMISSION_DENIED). Also refused with ALREADY_PARTICIPANT or BANNED
         (add), NOT_A_PARTICIPANT (change, remove), LAST_OWNER, TOO_MANY_PARTICIPANTS or DIRECT_IS_FIXED. Under the
-        app's policy, also with NOT_A_CONTACT or TOO_MANY_INVITATIONS (add)."""
+        app's policy, also with NOT_A_CONTACT or TOO_MANY_INVITATIONS (add). Only admins and owners get BANNED;
+        others get PERMISSION_DENIED."""
         return self._client._call(Method("/stentor.v1.Conversations/RemoveParticipant", v1.RETRY_KEYED, v1.ParticipantRequest, v1.ParticipantResponse), request, timeout)
 
     def change_role(self, request: v1.ParticipantRequest | None = None, *, timeout: float | None = None) -> v1.ParticipantResponse:
         """Changes a participant's role. Owners manage all roles, admins the roles up to admin, and anyone can leave
         (otherwise PERMISSION_DENIED). Also refused with ALREADY_PARTICIPANT or BANNED (add), NOT_A_PARTICIPANT
         (change, remove), LAST_OWNER, TOO_MANY_PARTICIPANTS or DIRECT_IS_FIXED. Under the app's policy, also with
-        NOT_A_CONTACT or TOO_MANY_INVITATIONS (add)."""
+        NOT_A_CONTACT or TOO_MANY_INVITATIONS (add). Only admins and owners get BANNED; others get PERMISSION_DENIED."""
         return self._client._call(Method("/stentor.v1.Conversations/ChangeRole", v1.RETRY_KEYED, v1.ParticipantRequest, v1.ParticipantResponse), request, timeout)
 
     def change_participants(self, request: v1.ChangeParticipantsRequest | None = None, *, timeout: float | None = None) -> v1.BatchResponse:
@@ -128,11 +130,13 @@ class Conversations:
         return (item for page in self.list_public_pages(request, timeout=timeout) for item in page.conversations)
 
     def show(self, request: v1.ShowRequest | None = None, *, timeout: float | None = None) -> v1.Conversation:
-        """Returns one conversation."""
+        """Returns one conversation. As in every call, a direct conversation of two other users is UNKNOWN_CONVERSATION,
+        whether it exists or not."""
         return self._client._call(Method("/stentor.v1.Conversations/Show", v1.RETRY_READ, v1.ShowRequest, v1.Conversation), request, timeout)
 
     def list(self, request: v1.ListRequest | None = None, *, timeout: float | None = None) -> v1.ListResponse:
-        """Lists the caller's conversations, each with its read cursor and unread count."""
+        """Lists the caller's conversations, each with its read cursor and unread count. A new conversation appears a
+        moment after its creation. The details lack `description` and `conversations`."""
         return self._client._call(Method("/stentor.v1.Conversations/List", v1.RETRY_READ, v1.ListRequest, v1.ListResponse), request, timeout)
 
     def list_pages(self, request: v1.ListRequest | None = None, *, timeout: float | None = None) -> Iterator[v1.ListResponse]:
@@ -181,7 +185,7 @@ class Conversations:
     def update(self, request: v1.UpdateRequest | None = None, *, timeout: float | None = None) -> v1.UpdateResponse:
         """Changes the title, description, picture or custom fields. Allowed for admins, owners and both users of a
         direct conversation (PERMISSION_DENIED). Refused with BAD_DETAILS (a value is too long or has control
-        characters, or no field is set) or WRONG_VERSION."""
+        characters, or no field is set) or WRONG_VERSION. An empty text removes a value."""
         return self._client._call(Method("/stentor.v1.Conversations/Update", v1.RETRY_KEYED, v1.UpdateRequest, v1.UpdateResponse), request, timeout)
 
     def set_avatar(self, request: v1.SetConversationAvatarRequest | None = None, *, timeout: float | None = None) -> v1.SetAvatarResponse:
@@ -233,7 +237,8 @@ class Conversations:
 
     def create_link(self, request: v1.CreateLinkRequest | None = None, *, timeout: float | None = None) -> v1.CreateLinkResponse:
         """Creates a join link. Creating, listing and revoking links need the invite permission (PERMISSION_DENIED).
-        TOO_MANY_LINKS above 100."""
+        TOO_MANY_LINKS above 100. Links of an admin token are never suspended. A repeat returns the token also after
+        the link was revoked."""
         return self._client._call(Method("/stentor.v1.Conversations/CreateLink", v1.RETRY_KEYED, v1.CreateLinkRequest, v1.CreateLinkResponse), request, timeout)
 
     def list_links(self, request: v1.ListLinksRequest | None = None, *, timeout: float | None = None) -> v1.ListLinksResponse:
@@ -247,7 +252,8 @@ class Conversations:
 
     def join(self, request: v1.JoinRequest | None = None, *, timeout: float | None = None) -> v1.JoinResponse:
         """Joins with a link, or applies to join if the link needs approval. Idempotent. Refused with UNKNOWN_LINK (a
-        wrong or revoked token), LINK_ENDED, BANNED or TOO_MANY_PARTICIPANTS."""
+        wrong or revoked token), LINK_ENDED, BANNED or TOO_MANY_PARTICIPANTS. A public conversation without
+        participants cannot be joined until an admin token adds an owner."""
         return self._client._call(Method("/stentor.v1.Conversations/Join", v1.RETRY_KEYED, v1.JoinRequest, v1.JoinResponse), request, timeout)
 
     def list_applicants(self, request: v1.ListApplicantsRequest | None = None, *, timeout: float | None = None) -> v1.ListApplicantsResponse:
@@ -293,7 +299,8 @@ class Conversations:
 
     def answer_message_request(self, request: v1.AnswerMessageRequestRequest | None = None, *, timeout: float | None = None) -> v1.AnswerMessageRequestResponse:
         """Accepts or declines a direct conversation that a stranger has started. Refused with UNKNOWN_REQUEST unless
-        the caller is a recipient in this direct conversation."""
+        the caller is a recipient in this direct conversation. An acceptance appears as an EVENT_KIND_ROLE_CHANGED
+        with an unchanged role."""
         return self._client._call(Method("/stentor.v1.Conversations/AnswerMessageRequest", v1.RETRY_IDEMPOTENT, v1.AnswerMessageRequestRequest, v1.AnswerMessageRequestResponse), request, timeout)
 
     def explain(self, request: v1.ExplainRequest | None = None, *, timeout: float | None = None) -> v1.ExplainResponse:
@@ -349,9 +356,9 @@ class Messages:
 
     def signal(self, request: v1.Signal | None = None, *, timeout: float | None = None) -> v1.SignalResponse:
         """Sends an ephemeral signal to the conversation's current followers. A retry can deliver it twice. Needs the
-        send permission. Refused with BODY_TOO_LARGE above 16 KiB. An ephemeral message, such as a typing indicator
-        or call set-up. Devices that currently follow the conversation receive it as Signaled, at most once. It is
-        neither stored nor acknowledged."""
+        send permission. Refused with BODY_TOO_LARGE above 16 KiB. The caller's own connections get it too. An
+        ephemeral message, such as a typing indicator or call set-up. Devices that currently follow the conversation
+        receive it as Signaled, at most once. It is neither stored nor acknowledged."""
         return self._client._call(Method("/stentor.v1.Messages/Signal", v1.RETRY_IDEMPOTENT, v1.Signal, v1.SignalResponse), request, timeout)
 
     def pin(self, request: v1.PinRequest | None = None, *, timeout: float | None = None) -> v1.RelateResponse:
@@ -392,13 +399,16 @@ class Messages:
     def schedule(self, request: v1.ScheduleRequest | None = None, *, timeout: float | None = None) -> v1.ScheduleResponse:
         """Schedules a message. The cluster sends it even if the caller is offline. Refused like a Send, with BAD_TIME
         if the time is in the past or more than a year ahead, and with TOO_MANY_SCHEDULED above 1,000 per user or per
-        conversation. In a full conversation each user can still schedule 20, up to 2,000 in all."""
+        conversation. In a full conversation each user can still schedule 20, up to 2,000 in all. An author's
+        messages are sent in the order of their times, and then of their scheduling; slow mode delays them. A ban
+        fails all of them."""
         return self._client._call(Method("/stentor.v1.Messages/Schedule", v1.RETRY_KEYED, v1.ScheduleRequest, v1.ScheduleResponse), request, timeout)
 
     def unschedule(self, request: v1.UnscheduleRequest | None = None, *, timeout: float | None = None) -> v1.UnscheduleResponse:
         """Cancels scheduled messages. Works also after the author has left or was muted or banned. Refused with
         UNKNOWN_EVENT if the message is no longer scheduled, or belongs to another user and the caller lacks the
-        permission to delete messages."""
+        permission to delete messages. A message that a moderator cancels stays in its author's list with
+        CANCELLED_BY_MODERATOR; an admin token removes it altogether."""
         return self._client._call(Method("/stentor.v1.Messages/Unschedule", v1.RETRY_KEYED, v1.UnscheduleRequest, v1.UnscheduleResponse), request, timeout)
 
     def list_scheduled(self, request: v1.ListScheduledRequest | None = None, *, timeout: float | None = None) -> v1.ListScheduledResponse:
@@ -416,12 +426,13 @@ class Messages:
 
     def history(self, request: v1.HistoryRequest | None = None, *, timeout: float | None = None) -> v1.HistoryResponse:
         """Returns a page of a conversation's events. Refused with MALFORMED if both `after_seq` and `before_seq` are
-        set, and with ADMIN_ONLY (see `held`)."""
+        set, and with ADMIN_ONLY (see `held`). Without a bound, it returns the last `limit` events."""
         return self._client._call(Method("/stentor.v1.Messages/History", v1.RETRY_READ, v1.HistoryRequest, v1.HistoryResponse), request, timeout)
 
     def read_thread(self, request: v1.ReadThreadRequest | None = None, *, timeout: float | None = None) -> v1.ReadThreadResponse:
         """Records how far the caller has read the replies to an event. Advances the caller's read position in a thread.
-        Refused with UNKNOWN_EVENT if the event is not visible to them."""
+        Refused with UNKNOWN_EVENT if the event is not visible to them. A thread keeps 5,000 positions; beyond that,
+        the user who moved longest ago has read nothing."""
         return self._client._call(Method("/stentor.v1.Messages/ReadThread", v1.RETRY_IDEMPOTENT, v1.ReadThreadRequest, v1.ReadThreadResponse), request, timeout)
 
     def count_receipts(self, request: v1.CountReceiptsRequest | None = None, *, timeout: float | None = None) -> v1.CountReceiptsResponse:
@@ -474,7 +485,9 @@ class Users:
         """Creates a device with a password, for an XMPP client, or replaces the password of such a device. Only this
         response has the password. A repeat replaces it, so the last response counts. Refused with PERMISSION_DENIED
         (an admin acts as the user, or the policy allows no such device), ALREADY_EXISTS (the device signs in with
-        tokens), TOO_MANY_PASSWORDS, DEVICE_SIGNED_OUT or NOT_BUILT."""
+        tokens), TOO_MANY_PASSWORDS, DEVICE_SIGNED_OUT or NOT_BUILT. Guests and bots cannot create one. The device
+        has the kind of the caller's token, or else `xmpp`, and `Policy.devices_per_kind` applies. An expired
+        password counts towards the limit until its device is removed."""
         return self._client._call(Method("/stentor.v1.Users/CreateDevicePassword", v1.RETRY_IDEMPOTENT, v1.CreateDevicePasswordRequest, v1.CreateDevicePasswordResponse), request, timeout)
 
     def update_profile(self, request: v1.UpdateProfileRequest | None = None, *, timeout: float | None = None) -> v1.UpdateProfileResponse:
@@ -490,7 +503,8 @@ class Users:
         """Returns profiles, and sends ProfilesChanged when one of them changes. Needs a device's connection
         (MALFORMED). Adds users to those that the connection watches. It keeps the 1,000 that were named last, until
         it ends: repeat the call after a reconnect. Refused with TOO_MANY_PARTICIPANTS above 100 users, and with
-        NOT_BUILT below apply level 5."""
+        NOT_BUILT below apply level 5. Notices come at most every 500 ms, and not for changes of
+        `Policy.backend_only_fields` alone."""
         return self._client._call(Method("/stentor.v1.Users/WatchProfiles", v1.RETRY_READ, v1.WatchProfilesRequest, v1.WatchProfilesResponse), request, timeout)
 
     def renew_token(self, request: v1.RenewTokenRequest | None = None, *, timeout: float | None = None) -> v1.RenewTokenResponse:
@@ -503,7 +517,8 @@ class Users:
     def search(self, request: v1.SearchUsersRequest | None = None, *, timeout: float | None = None) -> v1.SearchUsersResponse:
         """Searches the directory: finds users of the caller's app by name or id. The directory has the users who have a
         profile or have signed in, except suspended ones. Refused with DIRECTORY_OFF, MALFORMED, or NOT_BUILT below
-        apply level 5."""
+        apply level 5. Guests and erased users are not found, and blocks have no effect. A query of 1 or 2 letters
+        matches an id only at its beginning. If `@name` is in `Policy.backend_only_fields`, users search ids only."""
         return self._client._call(Method("/stentor.v1.Users/Search", v1.RETRY_READ, v1.SearchUsersRequest, v1.SearchUsersResponse), request, timeout)
 
     def search_pages(self, request: v1.SearchUsersRequest | None = None, *, timeout: float | None = None) -> Iterator[v1.SearchUsersResponse]:
@@ -517,7 +532,7 @@ class Users:
     def set_avatar(self, request: v1.SetUserAvatarRequest | None = None, *, timeout: float | None = None) -> v1.SetAvatarResponse:
         """Stores or removes a user's picture. Sets the profile's `picture` to `avatar:<hash>`. Any other change of
         `picture` removes the image. Refused as UpdateProfile is, with BAD_AVATAR, or with NOT_BUILT below apply
-        level 5."""
+        level 5. Backups have the image, and exports do not."""
         return self._client._call(Method("/stentor.v1.Users/SetAvatar", v1.RETRY_IDEMPOTENT, v1.SetUserAvatarRequest, v1.SetAvatarResponse), request, timeout)
 
     def get_avatar(self, request: v1.GetUserAvatarRequest | None = None, *, timeout: float | None = None) -> v1.Avatar:
@@ -604,7 +619,7 @@ class Presence:
 
     def set(self, request: v1.SetPresenceRequest | None = None, *, timeout: float | None = None) -> v1.SetPresenceResponse:
         """Sets the caller's state and status text. Refused with BODY_TOO_LARGE if the text is too long, and with
-        MALFORMED if it has control characters."""
+        MALFORMED if it has control characters. It replaces state and text."""
         return self._client._call(Method("/stentor.v1.Presence/Set", v1.RETRY_IDEMPOTENT, v1.SetPresenceRequest, v1.SetPresenceResponse), request, timeout)
 
 
@@ -672,7 +687,8 @@ class Admin:
     def remove_app(self, request: v1.RemoveAppRequest | None = None, *, timeout: float | None = None) -> v1.RemoveAppResponse:
         """Removes an app with its conversations and users, for good. Each call does about a second of the work. Refused
         with WRONG_APP, PERMISSION_DENIED (the app is configured, or the only one), LEGAL_HOLD, WRONG_VERSION (a
-        conversation is being restored), or MALFORMED (`after` is invalid)."""
+        conversation is being restored), or MALFORMED (`after` is invalid). An app that is created again under the
+        same name counts `seq` from 1."""
         return self._client._call(Method("/stentor.v1.Admin/RemoveApp", v1.RETRY_IDEMPOTENT, v1.RemoveAppRequest, v1.RemoveAppResponse), request, timeout)
 
     def remove_app_pages(self, request: v1.RemoveAppRequest | None = None, *, timeout: float | None = None) -> Iterator[v1.RemoveAppResponse]:
@@ -685,7 +701,8 @@ class Admin:
         return self._client._call(Method("/stentor.v1.Admin/FreezeApp", v1.RETRY_IDEMPOTENT, v1.FreezeAppRequest, v1.FreezeAppResponse), request, timeout)
 
     def revoke(self, request: v1.RevokeRequest | None = None, *, timeout: float | None = None) -> v1.RevokeResponse:
-        """Revokes tokens of the caller's app and closes the connections that use them."""
+        """Revokes tokens of the caller's app and closes the connections that use them. The revocation of a user waits
+        up to 1 s."""
         return self._client._call(Method("/stentor.v1.Admin/Revoke", v1.RETRY_IDEMPOTENT, v1.RevokeRequest, v1.RevokeResponse), request, timeout)
 
     def rotate_gossip_key(self, request: v1.RotateGossipKeyRequest | None = None, *, timeout: float | None = None) -> v1.RotateGossipKeyResponse:
@@ -764,7 +781,8 @@ class Admin:
     def restore_settings(self, request: v1.RestoreSettingsRequest | None = None, *, timeout: float | None = None) -> v1.RestoreSettingsResponse:
         """Adds an app's signing keys, retention, revocations, configuration and suspensions from a backup. Refused with
         MALFORMED (more than 256 revocations or suspensions, or a bad key), BAD_ID, BAD_TIME, TOO_MANY_REVOCATIONS or
-        TOO_MANY_SUSPENSIONS."""
+        TOO_MANY_SUSPENSIONS. Outside a restore, another existing app is refused with WRONG_APP, unless the caller is
+        the operator."""
         return self._client._call(Method("/stentor.v1.Admin/RestoreSettings", v1.RETRY_IDEMPOTENT, v1.RestoreSettingsRequest, v1.RestoreSettingsResponse), request, timeout)
 
     def hold(self, request: v1.HoldRequest | None = None, *, timeout: float | None = None) -> v1.HoldResponse:
@@ -845,8 +863,9 @@ class Admin:
         return (item for page in self.list_suspensions_pages(request, timeout=timeout) for item in page.suspensions)
 
     def list_users(self, request: v1.ListUsersRequest | None = None, *, timeout: float | None = None) -> v1.ListUsersResponse:
-        """Lists the users of the caller's app with their profiles. Refused with MALFORMED, and with NOT_BUILT below
-        apply level 5."""
+        """Lists the users of the caller's app with their profiles, from their first connection, membership or profile
+        change until their erasure. A prefix search reads all users of the app. Refused with MALFORMED, and with
+        NOT_BUILT below apply level 5."""
         return self._client._call(Method("/stentor.v1.Admin/ListUsers", v1.RETRY_READ, v1.ListUsersRequest, v1.ListUsersResponse), request, timeout)
 
     def list_users_pages(self, request: v1.ListUsersRequest | None = None, *, timeout: float | None = None) -> Iterator[v1.ListUsersResponse]:
@@ -882,7 +901,7 @@ class Admin:
     def resolve_report(self, request: v1.ResolveReportRequest | None = None, *, timeout: float | None = None) -> v1.Report:
         """Dismisses a report, or takes measures and closes it. Of two different decisions, the first one holds. Needs
         `dismiss` or at least one measure. Refused with UNKNOWN_REPORT, REPORT_RESOLVED, MALFORMED, or as a measure
-        is."""
+        is. A repeat takes no measure again. Another decision can replace an interrupted review after 60 s."""
         return self._client._call(Method("/stentor.v1.Admin/ResolveReport", v1.RETRY_IDEMPOTENT, v1.ResolveReportRequest, v1.Report), request, timeout)
 
     def list_audit_records(self, request: v1.ListAuditRecordsRequest | None = None, *, timeout: float | None = None) -> v1.ListAuditRecordsResponse:
@@ -921,7 +940,8 @@ class Admin:
 
     def set_push_providers(self, request: v1.SetPushProvidersRequest | None = None, *, timeout: float | None = None) -> v1.PushProviders:
         """Sets or removes credentials for Web Push, APNs and FCM, and returns the result. It contacts no provider. A
-        section that is not set stays as it is."""
+        section that is not set stays as it is. Setting a known bundle id or project replaces only its key. After the
+        default is removed, the next one that is set without `add` takes its place."""
         return self._client._call(Method("/stentor.v1.Admin/SetPushProviders", v1.RETRY_IDEMPOTENT, v1.SetPushProvidersRequest, v1.PushProviders), request, timeout)
 
     def get_push_delivery(self, request: v1.GetPushDeliveryRequest | None = None, *, timeout: float | None = None) -> v1.PushDelivery:
@@ -971,11 +991,13 @@ class Admin:
 
     def test_webhook(self, request: v1.TestWebhookRequest | None = None, *, timeout: float | None = None) -> v1.TestWebhookResponse:
         """Sends one request of the type `webhook.test`, and returns the result. After a success, failing deliveries are
-        retried at once."""
+        retried at once. A broker sends the test, with a timeout of at most 5 s, so its network and its `[outbound]`
+        apply."""
         return self._client._call(Method("/stentor.v1.Admin/TestWebhook", v1.RETRY_IDEMPOTENT, v1.TestWebhookRequest, v1.TestWebhookResponse), request, timeout)
 
     def list_dead_letters(self, request: v1.ListDeadLettersRequest | None = None, *, timeout: float | None = None) -> v1.ListDeadLettersResponse:
-        """Lists the deliveries that a webhook has given up."""
+        """Lists the deliveries that a webhook has given up. Dead letters keep their ids when a shard is split. A
+        listing whose pages span a split can repeat some."""
         return self._client._call(Method("/stentor.v1.Admin/ListDeadLetters", v1.RETRY_READ, v1.ListDeadLettersRequest, v1.ListDeadLettersResponse), request, timeout)
 
     def list_dead_letters_pages(self, request: v1.ListDeadLettersRequest | None = None, *, timeout: float | None = None) -> Iterator[v1.ListDeadLettersResponse]:
@@ -1026,7 +1048,8 @@ class Admin:
 
     def update_bot(self, request: v1.UpdateBotRequest | None = None, *, timeout: float | None = None) -> v1.Bot:
         """Changes a bot's scopes or mini-app origins, or disables it. All nodes follow within 5 s. Unset fields are
-        unchanged. Refused with UNKNOWN_BOT, or as CreateBotRequest."""
+        unchanged. Refused with UNKNOWN_BOT, or as CreateBotRequest. Disabling the bot or removing a scope also ends
+        its waiting calls and streams, as a new token does. Its file addresses end with its token or with FILES."""
         return self._client._call(Method("/stentor.v1.Admin/UpdateBot", v1.RETRY_IDEMPOTENT, v1.UpdateBotRequest, v1.Bot), request, timeout)
 
     def replace_bot_token(self, request: v1.ReplaceBotTokenRequest | None = None, *, timeout: float | None = None) -> v1.BotWithToken:
@@ -1087,8 +1110,8 @@ class Feed:
         return self._client._call(Method("/stentor.v1.Feed/CreateGroup", v1.RETRY_KEYED, v1.GroupTokenRequest, v1.GroupTokenResponse), request, timeout)
 
     def replace_token(self, request: v1.GroupTokenRequest | None = None, *, timeout: float | None = None) -> v1.GroupTokenResponse:
-        """Returns a new token for a group. All nodes refuse the old one within 5 s. Refused with ALREADY_EXISTS or
-        TOO_MANY_GROUPS by CreateGroup, and with UNKNOWN_CONSUMER by ReplaceToken."""
+        """Returns a new token for a group. All nodes refuse the old one within 5 s. The position stays. Refused with
+        ALREADY_EXISTS or TOO_MANY_GROUPS by CreateGroup, and with UNKNOWN_CONSUMER by ReplaceToken."""
         return self._client._call(Method("/stentor.v1.Feed/ReplaceToken", v1.RETRY_KEYED, v1.GroupTokenRequest, v1.GroupTokenResponse), request, timeout)
 
     def list_groups(self, request: v1.ListGroupsRequest | None = None, *, timeout: float | None = None) -> v1.ListGroupsResponse:
@@ -1105,12 +1128,14 @@ class Feed:
 
     def pull(self, request: v1.PullRequest | None = None, *, timeout: float | None = None) -> v1.PullResponse:
         """Waits for the next entries. It is not served on a device's connection. Refused with UNKNOWN_CONSUMER,
-        FEED_EXPIRED or FEED_TAKEN. After FEED_TAKEN, pull without a position."""
+        FEED_EXPIRED or FEED_TAKEN. After FEED_TAKEN, pull without a position. With a wait below 250 ms every shard
+        is read, so a loop costs less with a longer one."""
         return self._client._call(Method("/stentor.v1.Feed/Pull", v1.RETRY_IDEMPOTENT, v1.PullRequest, v1.PullResponse), request, timeout)
 
     def ack(self, request: v1.AckRequest | None = None, *, timeout: float | None = None) -> v1.AckResponse:
         """Saves a position durably. A later consumer starts there. Refused with UNKNOWN_CONSUMER, or with FEED_TAKEN if
-        another consumer has taken the part."""
+        another consumer has taken the part. It waits for a log entry, of which a node writes at most one per shard
+        and consumer every 200 ms."""
         return self._client._call(Method("/stentor.v1.Feed/Ack", v1.RETRY_IDEMPOTENT, v1.AckRequest, v1.AckResponse), request, timeout)
 
 
@@ -1124,7 +1149,9 @@ class Push:
 
     def register(self, request: v1.RegisterPushRequest | None = None, *, timeout: float | None = None) -> v1.PushSettings:
         """Sets a device's push token. Call it at each start of the app. Refused with BAD_PUSH_TOKEN, ADDRESS_DENIED,
-        BAD_TIME (`time_zone`) or PUSH_NOT_CONFIGURED. A user has up to 16 tokens; a further one replaces the oldest."""
+        BAD_TIME (`time_zone`) or PUSH_NOT_CONFIGURED. A user has up to 16 tokens; a further one replaces the oldest.
+        Without `shared`, it takes the token from another user of the app. The index for that forgets old tokens
+        beyond about a billion per app, or 4 million below apply level 6."""
         return self._client._call(Method("/stentor.v1.Push/Register", v1.RETRY_IDEMPOTENT, v1.RegisterPushRequest, v1.PushSettings), request, timeout)
 
     def unregister(self, request: v1.UnregisterPushRequest | None = None, *, timeout: float | None = None) -> v1.PushSettings:
@@ -1156,7 +1183,9 @@ class Search:
         self._client = client
 
     def messages(self, request: v1.SearchRequest | None = None, *, timeout: float | None = None) -> v1.SearchResponse:
-        """Finds messages that the caller can read now. Refused with NO_SEARCH_INDEX, SEARCH_OFF or SEARCH_UNAVAILABLE."""
+        """Finds messages that the caller can read now. Refused with NO_SEARCH_INDEX, SEARCH_OFF or SEARCH_UNAVAILABLE.
+        A user's search of all conversations includes archived ones, but no declined message request. A search in one
+        conversation skips no shard."""
         return self._client._call(Method("/stentor.v1.Search/Messages", v1.RETRY_READ, v1.SearchRequest, v1.SearchResponse), request, timeout)
 
     def messages_pages(self, request: v1.SearchRequest | None = None, *, timeout: float | None = None) -> Iterator[v1.SearchResponse]:
@@ -1175,7 +1204,9 @@ class Moderation:
     def report(self, request: v1.ReportRequest | None = None, *, timeout: float | None = None) -> v1.ReportResponse:
         """Reports a message, a user or a conversation to the app's admins. The response says nothing about other
         reports. Refused with UNKNOWN_EVENT (the message is deleted or hidden from the caller), BAD_KIND (the event
-        is no message), TOO_MANY_REPORTS or MALFORMED."""
+        is no message), TOO_MANY_REPORTS or MALFORMED. A user's second complaint about a target adds nothing, unless
+        the message was edited since. After a review, the user can report a user or a conversation again, but not the
+        same version of a message."""
         return self._client._call(Method("/stentor.v1.Moderation/Report", v1.RETRY_KEYED, v1.ReportRequest, v1.ReportResponse), request, timeout)
 
 
@@ -1186,7 +1217,8 @@ class Calls:
     def start(self, request: v1.StartCallRequest | None = None, *, timeout: float | None = None) -> v1.JoinCallResponse:
         """Starts a call with the caller's device in it. If one is running, the device joins it. Needs a token with a
         device (UNKNOWN_DEVICE) and the send permission (PERMISSION_DENIED, MUTED, MESSAGE_REQUEST_PENDING). Also
-        refused like JoinCallRequest, and with NO_TURN_SERVER (`relay_only`) or MALFORMED (a time out of range)."""
+        refused like JoinCallRequest, and with NO_TURN_SERVER (`relay_only`) or MALFORMED (a time out of range). The
+        first start fixes the mode and `relay_only`. Nobody is rung while LiveKit is down."""
         return self._client._call(Method("/stentor.v1.Calls/Start", v1.RETRY_KEYED, v1.StartCallRequest, v1.JoinCallResponse), request, timeout)
 
     def join(self, request: v1.JoinCallRequest | None = None, *, timeout: float | None = None) -> v1.JoinCallResponse:
@@ -1197,12 +1229,14 @@ class Calls:
 
     def decline(self, request: v1.DeclineCallRequest | None = None, *, timeout: float | None = None) -> v1.CallResponse:
         """Stops the ringing on all devices of the caller. It changes nothing if the call has ended or does not ring for
-        the caller."""
+        the caller. Of an answer and a decline on two devices of a user, the first counts; in a group, the answer
+        always joins."""
         return self._client._call(Method("/stentor.v1.Calls/Decline", v1.RETRY_IDEMPOTENT, v1.DeclineCallRequest, v1.CallResponse), request, timeout)
 
     def leave(self, request: v1.LeaveCallRequest | None = None, *, timeout: float | None = None) -> v1.CallResponse:
         """Removes the caller's device, or a user's devices, from a call. It changes nothing if the call has ended or
-        the device is not in it."""
+        the device is not in it. Anybody can name their own `user`, which frees a direct call from a crashed device.
+        Moderators remove users up to their own role, and those can join again."""
         return self._client._call(Method("/stentor.v1.Calls/Leave", v1.RETRY_IDEMPOTENT, v1.LeaveCallRequest, v1.CallResponse), request, timeout)
 
     def end(self, request: v1.EndCallRequest | None = None, *, timeout: float | None = None) -> v1.CallResponse:
@@ -1212,11 +1246,12 @@ class Calls:
 
     def renew(self, request: v1.RenewCallRequest | None = None, *, timeout: float | None = None) -> v1.JoinCallResponse:
         """Extends the lease of the caller's device, and returns new credentials for the present room. Refused with
-        CALL_ENDED or NOT_IN_CALL."""
+        CALL_ENDED or NOT_IN_CALL. After MEDIA_UNAVAILABLE, the lease has been extended."""
         return self._client._call(Method("/stentor.v1.Calls/Renew", v1.RETRY_IDEMPOTENT, v1.RenewCallRequest, v1.JoinCallResponse), request, timeout)
 
     def get(self, request: v1.GetCallRequest | None = None, *, timeout: float | None = None) -> v1.CallResponse:
-        """Returns the running call of a conversation."""
+        """Returns the running call of a conversation. Where subscribers are concealed, the response names no user to a
+        subscriber who is not in the call."""
         return self._client._call(Method("/stentor.v1.Calls/Get", v1.RETRY_READ, v1.GetCallRequest, v1.CallResponse), request, timeout)
 
 
@@ -1376,12 +1411,13 @@ class Bots:
     def press_button(self, request: v1.PressButtonRequest | None = None, *, timeout: float | None = None) -> v1.QueuedUpdate:
         """Presses a button of a bot's message. The bot's answer arrives as a signal. Refused with UNKNOWN_EVENT,
         UNKNOWN_BUTTON (the message has no button with this data), UNKNOWN_BOT (its sender is no bot, or has left) or
-        INBOX_FULL."""
+        INBOX_FULL. A user who is muted, or blocks the bot in their direct conversation, cannot press. The inbox
+        recognizes a retry by the last 16 client ids of each user."""
         return self._client._call(Method("/stentor.v1.Bots/PressButton", v1.RETRY_KEYED, v1.PressButtonRequest, v1.QueuedUpdate), request, timeout)
 
     def invoke(self, request: v1.InvokeRequest | None = None, *, timeout: float | None = None) -> v1.QueuedUpdate:
         """Sends a command to a bot alone. It is no message of the conversation. Refused with UNKNOWN_BOT, INBOX_FULL,
-        or like a Send."""
+        or like a Send. The inbox stores the text until the bot confirms it."""
         return self._client._call(Method("/stentor.v1.Bots/Invoke", v1.RETRY_KEYED, v1.InvokeRequest, v1.QueuedUpdate), request, timeout)
 
     def launch_mini_app(self, request: v1.LaunchMiniAppRequest | None = None, *, timeout: float | None = None) -> v1.LaunchMiniAppResponse:
@@ -1469,7 +1505,8 @@ class Payments:
     def checkout(self, request: v1.CheckoutRequest | None = None, *, timeout: float | None = None) -> v1.CheckoutResponse:
         """Begins a payment of an invoice, and returns the provider's page for it. Refused with UNKNOWN_EVENT, BAD_KIND
         (no invoice), NO_PAYMENT_PROVIDER, ALREADY_PAID or CHECKOUT_REFUSED (the seller has refused, or has not
-        answered within 10 s)."""
+        answered within 10 s). A user has at most one unpaid payment per invoice, which each checkout returns. A bot
+        that is disabled, has lost its scope or has left the conversation takes no checkout."""
         return self._client._call(Method("/stentor.v1.Payments/Checkout", v1.RETRY_KEYED, v1.CheckoutRequest, v1.CheckoutResponse), request, timeout)
 
     def confirm(self, request: v1.ConfirmCheckoutRequest | None = None, *, timeout: float | None = None) -> v1.Payment:
