@@ -165,7 +165,7 @@ test.for([false, true])("messages are found behind 40 edits and 40 joins (folded
           : { kind: EventKind.PARTICIPANT_ADDED };
     conversation.log.push(create(EventSchema, { seq, ...fields }));
   }
-  const timeline = new Timeline(conversation, "c", { shortenRuns: true });
+  const timeline = new Timeline(conversation, "c");
   await conversation.settle();
   expect(timeline.events.filter(isMessage).map(({ seq }) => seq)).toEqual([2n, 3n, 4n]);
 });
@@ -188,7 +188,7 @@ test.for([false, true])("only `shortenRuns` leaves out some of 10,000 joins (%s)
   const [history, timeline] = [vi.spyOn(conversation, "history"), new Timeline(conversation, "c", { shortenRuns })];
   await conversation.settle();
   await Promise.all([timeline.older(), conversation.settle()]);
-  expect(seqsOf(timeline)).toEqual(shortenRuns ? [1, 2, 3, 4, ...upTo(10_004, 20)] : upTo(10_004, 60));
+  expect(seqsOf(timeline)).toEqual(shortenRuns ? [1, 2, 3, 4, ...upTo(10_004, 20)] : upTo(10_004, 120));
   expect(timeline.hasOlder).toBe(!shortenRuns);
   expect(history.mock.calls.length).toBeLessThan(10);
 });
@@ -205,6 +205,16 @@ test.for([false, true])(
     expect(seqsOf(timeline)).toEqual(shortenRuns ? [1, 2, 3, 4, ...upTo(204, 20)] : upTo(204, 150));
   },
 );
+
+test("a stale window keeps the pages that were loaded", async () => {
+  const conversation = new Conversation();
+  for (let seq = 2n; seq <= 100n; seq++) conversation.log.push(create(EventSchema, { seq, kind: EventKind.MESSAGE }));
+  const timeline = new Timeline(conversation, "c");
+  await Promise.all([timeline.older(), conversation.settle()]);
+  conversation.emit("stale", "c");
+  await conversation.settle();
+  expect(seqsOf(timeline)).toEqual(upTo(100, 60));
+});
 
 test("a jump that has failed is not made later by itself", async () => {
   const [conversation, draws] = [new Conversation(), new Draws(1n)];

@@ -311,27 +311,31 @@ export class Timeline extends Emitter<{ change: [] }> {
     return { ...page, events: isForward ? [...page.events, edge] : [edge, ...page.events] };
   }
 
-  /** Reads about `limit` shown events. */
+  /** Reads about `limit` shown events. If none of them is a message, it reads up to twice as many. */
   async #scan(bounds: Bounds): Promise<HistoryResponse> {
     const first = await this.#filteredPage(bounds);
-    const [isForward, wanted] = [bounds.afterSeq !== undefined, bounds.limit ?? this.#options.pageSize];
+    const { pageSize, maxEvents } = this.#options;
+    const [isForward, wanted] = [bounds.afterSeq !== undefined, bounds.limit ?? pageSize];
+    const capacity = Math.max(wanted, Math.min(2 * wanted, Math.floor(maxEvents / 2)));
     const events: Event[] = [];
-    let [page, limit, shown, run, more] = [first, wanted, 0, 0, false];
+    let [page, limit, most, shown, run, more, hasMessage] = [first, wanted, wanted, 0, 0, false, false];
     for (let pages = 1; ; pages++) {
       more = page.more;
       for (const event of isForward ? page.events : [...page.events].reverse()) {
         const isLine = this.#isShown(event);
         if (isLine) run = this.#isInRun(event) ? run + 1 : 0;
         const isShown = isLine && run <= this.#maxRun;
-        if (isShown && shown === wanted) {
+        if (isShown && shown === most) {
           more = true;
           break;
         }
         events.push(event);
         shown += Number(isShown);
+        hasMessage ||= isShown && isMessage(event);
+        if (shown === wanted && !hasMessage) most = capacity;
       }
       const edge = events.at(-1);
-      if (!edge || !more || (run ? shown : 2 * shown) >= wanted || pages === SCAN.pages) break;
+      if (!edge || !more || (run || !hasMessage ? shown : 2 * shown) >= most || pages === SCAN.pages) break;
       if (2 * shown < events.length) limit = Math.min(limit * SCAN.growth, SCAN.events);
       const next = isForward ? { afterSeq: edge.seq, limit } : { beforeSeq: firstSeq(edge), limit };
       const further = await this.#filteredPage(next).catch(ifNotStored);
@@ -453,7 +457,8 @@ export class Timeline extends Emitter<{ change: [] }> {
   #reload(always: boolean): void {
     void this.#load(always ? "stale" : "missed", async () => {
       const beforeSeq = this.hasNewer || !this.follows ? this.#to + 1n : undefined;
-      const limit = beforeSeq ? this.#options.maxEvents : this.#options.pageSize;
+      const { maxEvents, pageSize } = this.#options;
+      const limit = beforeSeq ? maxEvents : Math.max(pageSize, always ? this.events.length : 0);
       if (always) this.#found.clear();
       if (always || this.#seen < this.#head) await this.#replace({ beforeSeq, limit });
     });
