@@ -45,6 +45,10 @@ class Conversation extends Emitter<Told> {
     this.emit("viewed", "c", events, skippedTo);
   }
 
+  reportStale(): void {
+    this.emit("stale", "c");
+  }
+
   reconnect(): void {
     this.emit("status", { state: "online", gateway: "g", transport: "websocket", upToDate: true });
   }
@@ -211,7 +215,7 @@ test("a stale window keeps the pages that were loaded", async () => {
   for (let seq = 2n; seq <= 100n; seq++) conversation.log.push(create(EventSchema, { seq, kind: EventKind.MESSAGE }));
   const timeline = new Timeline(conversation, "c");
   await Promise.all([timeline.older(), conversation.settle()]);
-  conversation.emit("stale", "c");
+  conversation.reportStale();
   await conversation.settle();
   expect(seqsOf(timeline)).toEqual(upTo(100, 60));
 });
