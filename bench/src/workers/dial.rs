@@ -96,7 +96,8 @@ type Opened = (mpsc::Sender<Order>, Streaming<BenchWord>);
 async fn open(address: &str, tls: &ClientTls, hello: BenchHello) -> Result<Opened, BenchError> {
     let to =
         address.parse::<Address>().map_err(|bad| BenchError::Settings(format!("the address of a worker: {bad}")))?;
-    let channel = grpc::channel(to, tls).map_err(BenchError::cluster)?;
+    // A saturated worker answers pings late.
+    let channel = grpc::slow_channel(to, tls).map_err(BenchError::cluster)?;
     let (orders, outbound) = mpsc::channel(AHEAD);
     let first = BenchOrder { order: Some(WireOrder::Hello(hello)) };
     let outbound = stream::iter([first]).chain(ReceiverStream::new(outbound).map(wire::order));
