@@ -294,7 +294,8 @@ impl Call {
             code == Some(tonic::Code::ResourceExhausted) || response.status() == StatusCode::TOO_MANY_REQUESTS;
         // A node that sheds sends must keep reading, or the calls that it accepts are stale.
         let is_shed = is_send && is_limit && response.extensions().get::<Unpaced>().is_some();
-        self.is_served = has_credentials && code.is_none() && response.status().as_u16() < 400;
+        let is_refused = code.is_some() || response.extensions().get::<prefix_route::Refused>().is_some();
+        self.is_served = has_credentials && !is_refused && response.status().as_u16() < 400;
         if self.is_served {
             self.connection.restore_priority();
         } else if !(is_shed && self.connection.is_http2.load(Relaxed)) {

@@ -28,7 +28,7 @@ pub enum Prefix {
     Bot,
     /// `/file/bot`: its downloads.
     BotFile,
-    /// `/slack/`: incoming webhooks.
+    /// `/slack/`: incoming webhooks and the Web API.
     Slack,
     /// `/payments/`: callbacks of payment providers.
     Payments,
@@ -146,6 +146,10 @@ impl From<Bytes> for ResponseBody {
         Self(bytes.into())
     }
 }
+
+/// The extension of a response that refuses its request whatever its status, so that its connection gains no priority.
+#[derive(Debug, Clone, Copy)]
+pub struct Refused;
 
 /// A complete response, which no cache keeps and no browser takes for another type.
 pub fn response(status: StatusCode, content_type: &'static str, body: impl Into<Bytes>) -> Response<ResponseBody> {

@@ -36,6 +36,7 @@ fn connect_to(port: &Arc<Port>, evictable: &IdleConnections, is_client: bool) ->
         )
         .route("/ann", get(async || (Extension(Authenticated(1)), "served")))
         .route("/bob", get(async || (Extension(Authenticated(2)), "served")))
+        .route("/slack/refused", get(async || (Extension(prefix_route::Refused), "not ok")))
         .route(SEND, get(async || Extension(Authenticated(1))))
         .route(
             "/upload",
@@ -215,7 +216,8 @@ async fn get_http1(client: &mut DuplexStream, path: &str) {
 
 #[tokio::test]
 async fn many_connections_with_refused_or_anonymous_calls_get_the_turns_of_few() {
-    for (path, expected) in [("/unknown", 1..1_000), ("/", 1..1_000), ("/bob", 10_000..30_000)] {
+    let few = ["/unknown", "/", "/slack/refused"].map(|path| (path, 1..1_000));
+    for (path, expected) in few.into_iter().chain([("/bob", 10_000..30_000)]) {
         let (port, evictable) = (Port::new(1_000, Default::default()), IdleConnections::default());
         let (responses, mut flood) = (Arc::new(AtomicU32::new(0)), tokio::task::JoinSet::<()>::new());
         for _ in 0..200 {
