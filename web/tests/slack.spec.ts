@@ -1,4 +1,4 @@
-// Slack's incoming webhooks, as `@slack/webhook` and Debian's Alertmanager use them. Everything stays on loopback.
+// Slack's incoming webhooks and Web API, also with `@slack/webhook` and Debian's Alertmanager. Everything stays on loopback.
 
 import { execFileSync, spawn } from "node:child_process";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -19,10 +19,46 @@ interface Address {
 
 const until = <T>(value: () => T | Promise<T>) => expect.poll(value, { intervals: [100] });
 
-/** The status and the body of a post, and Stentor's reason if it has one. */
+/** The status and the body of a post, and Stentor's reason or warning if it has one. */
 async function post(url: string, body: string | URLSearchParams | FormData = '{"text":"x"}'): Promise<string> {
   const response = await fetch(url, { method: "POST", body });
-  return [response.status, await response.text(), response.headers.get("stentor-reason")].join(" ").trim();
+  const note = response.headers.get("stentor-reason") ?? response.headers.get("stentor-warning");
+  return [response.status, await response.text(), note].join(" ").trim();
+}
+
+interface Result {
+  ok: boolean;
+  error?: string;
+  warning?: string;
+  channel: string;
+  ts: string;
+}
+
+function callMethod(cluster: Cluster, token: string, method: string, request: object): Promise<Response> {
+  const init = { method: "POST", headers: { authorization: `Bearer ${token}` }, body: JSON.stringify(request) };
+  return fetch(`${cluster.url()}/slack/api/${method}`, init);
+}
+
+/** Calls methods of the Web API, each of which must respond with the status 200. */
+function client(cluster: Cluster, token: string) {
+  const call = async (method: string, request: object = {}) => {
+    const response = await callMethod(cluster, token, method, request);
+    expect(response.status).toBe(200);
+    return (await response.json()) as Result;
+  };
+  const outcome = async (method: string, request: object = {}) => {
+    const { error, warning } = await call(method, request);
+    return error ?? warning ?? "ok";
+  };
+  return { call, outcome };
+}
+
+function gatewayLogs(cluster: Cluster): string {
+  const names = readdirSync(cluster.dir, { recursive: true, encoding: "utf8" });
+  const logs = names.filter((name) => /gateway.*\.log$/.test(name));
+  const logged = logs.map((name) => readFileSync(join(cluster.dir, name), "utf8")).join();
+  expect(logged).toContain("started");
+  return logged;
 }
 
 async function address(cluster: Cluster, bot: string, conversation: string): Promise<Omit<Address, "token">> {
@@ -52,7 +88,7 @@ test("Slack's client posts text, blocks and attachments that the chat shows", as
     text: "ok",
   });
   const first = ann.message("Deployed").locator(".text");
-  await expect(first).toHaveText("Deployed build 42 🚀 @ann run (javascript:alert(1)) <img src=x onerror=alert(1)>");
+  await expect(first).toHaveText(`Deployed build 42 🚀 @ann ${script}`);
   await expect(first.locator("strong")).toHaveText("Deployed");
   await expect(first.locator("mark")).toHaveText("@ann");
   await expect(first.locator("a, img")).toHaveAttribute("href", "https://example.org/42");
@@ -107,7 +143,7 @@ test("an address posts only to its conversation, and only while its bot may", as
   await cluster.call("Admin/SetAppConfig", { config: { policy: { mentionEverybody: "ROLE_OWNER" } } });
   const everybody = { conversation: "other", text: "@all", entities: [{ kind: "ENTITY_KIND_MENTION_ALL", length: 4 }] };
   await until(async () => (await cluster.post("Messages/Send", everybody, other.token)).status).toBe(403);
-  expect(await post(url, '{"text":"<!channel> fire"}')).toBe("200 ok");
+  expect(await post(url, '{"text":"<!channel> fire"}')).toBe("200 ok mention_denied");
 
   await cluster.call("Conversations/Restrict", { ...target, restriction: "RESTRICTION_MUTE" });
   expect(await post(url)).toBe("403 action_prohibited MUTED");
@@ -132,12 +168,109 @@ test("an address posts only to its conversation, and only while its bot may", as
   await until(() => post(url)).toBe("403 invalid_token UNAUTHENTICATED");
   expect(await post((await address(cluster, "guarded", "other")).url)).toBe("200 ok");
 
-  const logs = readdirSync(cluster.dir, { recursive: true, encoding: "utf8" }).filter((name) =>
-    /gateway.*\.log$/.test(name),
+  for (const secret of [mac, token]) expect(gatewayLogs(cluster)).not.toContain(secret);
+});
+
+test("a webhook refuses what was meant to be private, and reports what it does not apply", async ({ cluster }) => {
+  const { url } = await setUp(cluster, "options");
+  const send = (options: object) => post(url, JSON.stringify({ text: "secret", ...options }));
+  expect(await send({ response_type: "ephemeral" })).toBe("400 ephemeral_not_supported");
+  expect(await send({ replace_original: true })).toBe("400 replace_original_not_supported");
+  expect(await send({ channel: "@ann" })).toBe("400 channel_override_not_supported");
+  expect(await send({ text: "pkg/__init__.py", channel: "#options", replace_original: false })).toBe("200 ok");
+  expect(await send({ text: "a", channel: "#general" })).toBe("200 ok channel_ignored");
+  expect(await send({ text: "b", thread_ts: "1700000000.000100" })).toBe("200 ok thread_not_found");
+  expect(await stored(cluster, "ann", "options")).toEqual(["pkg/__init__.py", "a", "b"]);
+});
+
+test("the Web API posts, replies and updates", async ({ cluster, visit }) => {
+  const [{ token, url }, ann] = await Promise.all([setUp(cluster, "deploys"), visit("ann")]);
+  const { call, outcome } = client(cluster, token);
+  await ann.room("deploys").click();
+  expect(await call("auth.test")).toMatchObject({ ok: true, user_id: "deploys", bot_id: `B${token.split(":")[0]}` });
+
+  const attachments = [{ color: "warning", text: "running" }];
+  const { channel, ts } = await call("chat.postMessage", { channel: "#deploys", text: "*Build* 7", attachments });
+  expect([channel, ts]).toEqual(["deploys", expect.stringMatching(/^\d{10}\.\d{6}$/)]);
+  const reply = await call("chat.postMessage", { channel, text: "step 1", thread_ts: ts });
+  expect(await post(url, JSON.stringify({ text: "step 2", thread_ts: reply.ts }))).toBe("200 ok");
+  const blocks = JSON.stringify([{ type: "markdown", text: "**step** 3" }]);
+  const form = new URLSearchParams({ token, channel, blocks, thread_ts: ts, reply_broadcast: "1" });
+  expect(await post(`${cluster.url()}/slack/api/chat.postMessage`, form)).toContain(`"thread_ts":"${ts}"`);
+
+  expect(await outcome("chat.update", { channel, ts: reply.ts, text: "step one" })).toBe("ok");
+  expect(await outcome("chat.update", { channel, ts, attachments: [{ color: "good", text: "done" }] })).toBe("ok");
+  expect(await call("chat.update", { channel, ts, text: "Build 8" })).toMatchObject({ ok: true, channel, ts });
+  await expect(ann.message("🟢 done").first()).toContainText("Build 8 🟢 done");
+  await expect(ann.message("step 3")).toBeVisible();
+  await expect(ann.message("step 2")).toHaveCount(0);
+  const request = { conversation: channel, thread: Number(ts.split(".")[1]), linearizable: true };
+  const thread = await cluster.call<{ events: object[] }>(
+    "Messages/History",
+    request,
+    await cluster.token("ann", "api"),
   );
-  const logged = logs.map((name) => readFileSync(join(cluster.dir, name), "utf8")).join();
-  expect(logged).toContain("started");
-  for (const secret of [mac, token]) expect(logged).not.toContain(secret);
+  const only = { "stentor.thread": "only" };
+  expect(thread.events).toMatchObject([
+    { text: "step one", fields: only },
+    { text: "step 2", fields: only },
+    { text: "step 3" },
+  ]);
+
+  const broadcast = { channel, ts: reply.ts, text: "x", reply_broadcast: true };
+  expect(await outcome("chat.update", broadcast)).toBe("cant_broadcast_message");
+  const direct = await call("chat.postMessage", { channel: "@ann", text: "for Ann", metadata: { event_type: "a" } });
+  expect(direct).toMatchObject({ channel: "direct/ann/deploys", warning: "metadata_ignored" });
+  expect(await stored(cluster, "ann", direct.channel)).toEqual(["for Ann"]);
+});
+
+test("the Web API allows a bot only what its token may", async ({ cluster }) => {
+  const bot = (...words: string[]) => cluster.run("admin", "bot", ...words);
+  const [{ token }, annToken, reader] = await Promise.all([
+    setUp(cluster, "limited"),
+    cluster.token("ann", "api"),
+    bot("create", "reader", "--scope=receive", "--json"),
+    group(cluster, "closed", "ann"),
+  ]);
+  const { call, outcome } = client(cluster, token);
+  const message = { channel: "limited", text: "x" };
+  const send = (more: object) => outcome("chat.postMessage", { ...message, ...more });
+  const update = (more: object) => outcome("chat.update", { ...message, ...more });
+  expect(await outcome("chat.postEphemeral", message)).toBe("unknown_method");
+  expect(await post(`${cluster.url()}/slack/api/auth.test`, "")).toContain("not_authed");
+  for (const other of [`${token}x`, annToken])
+    expect(await client(cluster, other).outcome("auth.test")).toBe("invalid_auth");
+  await until(() => client(cluster, JSON.parse(reader).token).outcome("chat.postMessage", message)).toBe(
+    "missing_scope",
+  );
+  expect(await send({ channel: "ann" })).toBe("channel_not_found");
+  expect(await send({ channel: "closed" })).toBe("not_in_channel");
+  expect(await send({ response_type: "ephemeral" })).toBe("ephemeral_not_supported");
+  await cluster.call("Users/Block", { user: "limited" }, annToken);
+  expect(await send({ channel: "@ann" })).toBe("restricted_action");
+
+  const { seq } = await cluster.call<{ seq: string }>(
+    "Messages/Send",
+    { conversation: "limited", text: "mine" },
+    annToken,
+  );
+  const ts = `1000000000.${seq.padStart(6, "0")}`;
+  expect(await update({ ts })).toBe("cant_update_message");
+  await cluster.call("Messages/Delete", { conversation: "limited", seq }, annToken);
+  expect([await update({ ts }), await send({ thread_ts: ts })]).toEqual(["message_not_found", "thread_not_found"]);
+
+  const own = await call("chat.postMessage", message);
+  await cluster.call("Admin/PutWordFilter", { filter: { name: "spam", words: ["lottery"] } });
+  await until(() => update({ ts: own.ts, text: "lottery" })).toBe("restricted_action");
+  await cluster.call("Conversations/SetPermissions", { conversation: "limited", permissions: { slowModeS: 600 } });
+  await send({});
+  const limited = await callMethod(cluster, token, "chat.postMessage", message);
+  expect([limited.status, await limited.json()]).toMatchObject([429, { ok: false, error: "ratelimited" }]);
+  expect(Number(limited.headers.get("retry-after"))).toBeGreaterThan(300);
+
+  await bot("token", "limited");
+  await until(() => post(`${cluster.url()}/slack/api/auth.test?token=${token}`, "")).toContain("invalid_auth");
+  expect(gatewayLogs(cluster)).not.toContain(token.split(":")[1]);
 });
 
 /** Runs Alertmanager with the manual's configuration, on loopback and without clustering. */
@@ -206,7 +339,7 @@ test("word filters and encryption apply to posts", async ({ cluster }) => {
   const { url } = await setUp(cluster, "sealed");
   await cluster.call("Admin/PutWordFilter", { filter: { name: "scams", words: ["free money"] } });
   await until(() => post(url, '{"text":"free *money*"}')).toBe("403 action_prohibited WORD_BLOCKED");
-  const notification = { text: "free money", blocks: [{ type: "divider" }] };
+  const notification = { text: "free money", blocks: [{ type: "header", text: "offer" }] };
   expect(await post(url, JSON.stringify(notification))).toBe("403 action_prohibited WORD_BLOCKED");
 
   await cluster.run("admin", "config", "set", "encryption.mode=allow");

@@ -1,11 +1,12 @@
 //! Writes attachments as paragraphs. A coloured dot stands for the bar at an attachment's side.
 
+use jiff::Timestamp;
 use serde_json::Value;
 use stentor_proto::v1::EntityKind;
 
 use crate::{
     Error, blocks,
-    layout::{Layout, field, items},
+    layout::{Layout, SEPARATOR, append, field, items, text_of},
     mrkdwn::Level,
 };
 
@@ -30,18 +31,17 @@ pub(crate) fn write(out: &mut Layout, attachments: &Value) -> Result<(), Error> 
 
 /// The content is written apart, because its first line would otherwise not count as the start of a line.
 fn with_dot(out: &mut Layout, attachment: &Value) -> Result<(), Error> {
-    let mut inner = Layout { text: Default::default(), ..*out };
+    let mut inner = out.sibling();
     content(&mut inner, attachment)?;
     if inner.text.body.is_empty() && field(attachment, "pretext").is_empty() {
         inner.markup(&field(attachment, "fallback"), level(attachment, "fallback"));
     }
-    inner.text.trim();
-    out.after(dot(&field(attachment, "color")).unwrap_or_default(), |out| {
-        let shift = out.text.body.len() as u32;
-        inner.text.entities.iter_mut().for_each(|entity| entity.start += shift);
-        out.text.push(&inner.text.body);
-        out.text.entities.append(&mut inner.text.entities);
-    });
+    extras(&mut inner, attachment);
+    // A text beyond the limit is cut later, and must not shrink below it here.
+    if inner.text.body.len() <= inner.max_bytes {
+        inner.text.trim();
+    }
+    out.after(dot(&field(attachment, "color")).unwrap_or_default(), |out| append(&mut out.text, inner.text));
     Ok(())
 }
 
@@ -50,6 +50,7 @@ fn content(out: &mut Layout, attachment: &Value) -> Result<(), Error> {
     if !get("author_name").is_empty() {
         out.link(&get("author_name"), &get("author_link"));
     }
+    out.after(if out.text.body.is_empty() { "" } else { " " }, |out| out.markup(&get("author_subname"), Level::Plain));
     out.line(|out| {
         out.marked(EntityKind::Bold, |out| match (&*get("title"), &*get("title_link")) {
             ("", _) => {}
@@ -58,29 +59,53 @@ fn content(out: &mut Layout, attachment: &Value) -> Result<(), Error> {
         });
     });
     out.line(|out| out.markup(&get("text"), level(attachment, "text")));
-    let fields_level = level(attachment, "fields");
-    for pair in items(&attachment["fields"]) {
-        let (title, value) = (field(pair, "title"), field(pair, "value"));
-        out.line(|out| {
-            out.marked(EntityKind::Bold, |out| out.plain(title.trim_end_matches(':')));
-            let separator = if value.trim_end().contains('\n') { ":\n" } else { ": " };
-            let write = |out: &mut Layout| out.markup(&value, fields_level);
-            out.after(if title.trim().is_empty() { "" } else { separator }, write);
-        });
+    fields(out, &attachment["fields"], level(attachment, "fields"));
+    blocks::write(out, &attachment["blocks"])
+}
+
+/// Slack documents a list of titles with values. Senders also have a single one, a map, and strings.
+fn fields(out: &mut Layout, fields: &Value, level: Level) {
+    match fields {
+        Value::Array(all) => all.iter().for_each(|one| self::fields(out, one, level)),
+        Value::Object(members) if members.keys().any(|key| matches!(key.as_str(), "title" | "value" | "short")) => {
+            pair(out, &field(fields, "title"), &field(fields, "value"), level);
+        }
+        Value::Object(members) if !members.contains_key("type") => {
+            members.iter().for_each(|(title, value)| pair(out, title, &text_of(value), level));
+        }
+        other => pair(out, "", &text_of(other), level),
     }
-    blocks::write(out, &attachment["blocks"])?;
-    if !get("image_url").is_empty() {
-        out.line(|out| out.link("Image", &get("image_url")));
-    }
+}
+
+fn pair(out: &mut Layout, title: &str, value: &str, level: Level) {
     out.line(|out| {
-        out.row(items(&attachment["actions"]), |out, action| {
-            if !field(action, "url").is_empty() {
-                out.link(&field(action, "text"), &field(action, "url"));
-            }
-        });
+        out.marked(EntityKind::Bold, |out| out.markup(title, Level::Plain));
+        let separator = if value.trim_end().contains('\n') { ":\n" } else { ": " };
+        let separator = &separator[usize::from(out.text.body.ends_with(':'))..];
+        out.after(if title.trim().is_empty() { "" } else { separator }, |out| out.markup(value, level));
     });
-    out.line(|out| out.markup(&get("footer"), Level::Emoji));
-    Ok(())
+}
+
+/// Writes the pictures, the buttons and the footer.
+fn extras(out: &mut Layout, attachment: &Value) {
+    for (key, label) in [("image_url", "Image"), ("thumb_url", "Thumbnail")] {
+        if !field(attachment, key).is_empty() {
+            out.line(|out| out.link(label, &field(attachment, key)));
+        }
+    }
+    out.line(|out| out.row(items(&attachment["actions"]), blocks::control));
+    out.line(|out| {
+        let start = out.text.body.len();
+        out.markup(&field(attachment, "footer"), Level::Emoji);
+        let separator = if out.text.body.len() > start { SEPARATOR } else { "" };
+        out.after(separator, |out| out.text.push(&time(&field(attachment, "ts")).unwrap_or_default()));
+    });
+}
+
+/// The time of a footer, from its seconds since 1970.
+fn time(seconds: &str) -> Option<String> {
+    let seconds = seconds.split('.').next()?.parse().ok().filter(|seconds| *seconds > 0)?;
+    Some(Timestamp::from_second(seconds).ok()?.strftime("%Y-%m-%d %H:%M:%S UTC").to_string())
 }
 
 /// With `mrkdwn_in`, only the parts that it lists have styles.

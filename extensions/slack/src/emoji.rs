@@ -24,11 +24,14 @@ pub fn emoji(name: &str) -> Option<&'static str> {
     Some(tone.and_then(|(_, tone)| emoji.with_skin_tone(*tone)).unwrap_or(emoji).as_str())
 }
 
-/// The emoji whose name follows a colon, and the length of the name.
+/// The emoji whose name follows a colon, and the length of the name. `:ab:cd` is part of an address.
 pub(crate) fn shortcode(after: &str) -> Option<(&'static str, usize)> {
     let end = after.find(|c: char| !c.is_ascii_alphanumeric() && !"_+-".contains(c))?;
     let rest = after[end..].strip_prefix(':')?;
-    let has_tone = rest.starts_with(":skin-tone-") && rest.as_bytes().get(12) == Some(&b':');
+    if rest.starts_with(char::is_alphanumeric) && after[..end].bytes().all(|byte| byte.is_ascii_hexdigit()) {
+        return None;
+    }
+    let has_tone = rest.strip_prefix(":skin-tone-").is_some_and(|it| matches!(it.as_bytes(), [b'2'..=b'6', b':', ..]));
     let name = after.get(..if has_tone { end + 13 } else { end })?;
     Some((emoji(name)?, name.len()))
 }

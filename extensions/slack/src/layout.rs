@@ -1,4 +1,4 @@
-//! Writes the parts of a webhook's message as lines of one text.
+//! Writes the parts of a message as lines of one text.
 
 use std::borrow::Cow;
 
@@ -9,7 +9,7 @@ use stentor_proto::v1::EntityKind;
 use crate::mrkdwn::{self, Level, Parser};
 
 /// What stands between the items of one line.
-const SEPARATOR: &str = " · ";
+pub(crate) const SEPARATOR: &str = " · ";
 
 pub(crate) struct Layout {
     pub(crate) text: Text,
@@ -20,6 +20,11 @@ pub(crate) struct Layout {
 }
 
 impl Layout {
+    /// An empty layout with the same settings.
+    pub(crate) fn sibling(&self) -> Self {
+        Self { text: Text::default(), ..*self }
+    }
+
     /// Writes on a new line. A line that stays empty is left out.
     pub(crate) fn line(&mut self, write: impl FnOnce(&mut Self)) {
         let is_at_start = self.text.body.is_empty() || self.text.body.ends_with('\n');
@@ -56,29 +61,55 @@ impl Layout {
         Parser { text: &mut self.text, names: &mut (), links_names: self.links_names }.push(source.trim_end(), level);
     }
 
-    pub(crate) fn plain(&mut self, source: &str) {
-        mrkdwn::emojis(&mrkdwn::unescaped(source.trim_end()), &mut self.text);
-    }
-
     /// Writes a plain label as a link. Either of the two can be empty.
     pub(crate) fn link(&mut self, label: &str, address: &str) {
-        let (mut shown, address) = (Text::default(), address.trim());
-        mrkdwn::emojis(&mrkdwn::unescaped(label.trim()), &mut shown);
-        match (shown.body.as_str(), address) {
-            (label, "") => self.text.push(label),
-            ("", address) => self.text.push_link(address, address),
-            (label, address) => self.text.push_link(label, address),
+        mrkdwn::push_link(&mut self.text, label.trim(), address.trim());
+    }
+
+    /// Writes the label of something that cannot be shown or used here.
+    pub(crate) fn placeholder(&mut self, label: &str) {
+        if !label.trim().is_empty() {
+            self.markup(&format!("[{}]", label.trim()), Level::Plain);
         }
+    }
+
+    /// The text without white space at its ends, and whether it was cut.
+    pub(crate) fn finish(mut self) -> (Text, bool) {
+        let is_truncated = self.text.body.len() > self.max_bytes;
+        self.text.shorten(self.max_bytes);
+        self.text.trim();
+        (self.text, is_truncated)
     }
 }
 
-/// A field as text. Senders also put numbers and booleans where Slack documents strings.
-pub(crate) fn field<'v>(object: &'v Value, key: &str) -> Cow<'v, str> {
-    match &object[key] {
+/// Appends a text with its entities.
+pub(crate) fn append(text: &mut Text, mut more: Text) {
+    more.entities.iter_mut().for_each(|entity| entity.start += text.body.len() as u32);
+    text.push(&more.body);
+    text.entities.append(&mut more.entities);
+}
+
+/// A value as text. Senders put numbers, text objects and any other JSON where Slack documents strings.
+pub(crate) fn text_of(value: &Value) -> Cow<'_, str> {
+    match value {
         Value::String(text) => text.into(),
-        other @ (Value::Number(_) | Value::Bool(_)) => other.to_string().into(),
-        _ => "".into(),
+        Value::Null => "".into(),
+        Value::Array(items) if items.is_empty() => "".into(),
+        Value::Object(members) if members.is_empty() => "".into(),
+        Value::Object(_) if value["type"].is_string() && value["text"].is_string() => text_of(&value["text"]),
+        other => other.to_string().into(),
     }
+}
+
+/// A field as text.
+pub(crate) fn field<'v>(object: &'v Value, key: &str) -> Cow<'v, str> {
+    text_of(&object[key])
+}
+
+/// A boolean field, which forms have as text; `None` if it is missing.
+pub(crate) fn flag(object: &Value, key: &str) -> Option<bool> {
+    let text = field(object, key).trim().to_ascii_lowercase();
+    (!text.is_empty()).then(|| !matches!(&*text, "false" | "0" | "no" | "none" | "null"))
 }
 
 /// The first of these fields that has text.

@@ -1,19 +1,25 @@
-//! Parses Slack's markup `mrkdwn`: mentions, links, emoji, code, emphasis and quotations. It has no errors: what is not
-//! markup is text.
+//! Converts Slack's markup `mrkdwn`, and the same subset of Markdown: mentions, links, emoji, code, emphasis and quotations.
+//! It has no errors: what is not markup is text.
 
-use stentor_engine::text::{Text, name_length};
+use stentor_engine::text::Text;
 use stentor_proto::v1::EntityKind;
 
-use crate::emoji::shortcode;
+use crate::{
+    scanner::{Markup, scan},
+    tag::Tag,
+};
 
 const FENCE: &str = "```";
 const ESCAPES: [(&str, &str); 3] = [("&lt;", "<"), ("&gt;", ">"), ("&amp;", "&")];
-const STYLES: [(char, EntityKind); 4] =
-    [('*', EntityKind::Bold), ('_', EntityKind::Italic), ('~', EntityKind::Strikethrough), ('`', EntityKind::Code)];
-const EVERYBODY: [&str; 3] = ["here", "channel", "everyone"];
+/// The marks of a quotation, and whether they also quote all later lines.
+const QUOTES: [(&str, bool); 4] = [(">>>", true), ("&gt;&gt;&gt;", true), (">", false), ("&gt;", false)];
+const MAX_LANGUAGE_BYTES: usize = 16;
 
 /// Replaces the three escapes that Slack's texts have.
 pub fn unescaped(text: &str) -> String {
+    if !text.contains('&') {
+        return text.to_owned();
+    }
     ESCAPES.iter().fold(text.to_owned(), |text, (escape, plain)| text.replace(escape, plain))
 }
 
@@ -32,15 +38,19 @@ pub trait Names {
 
 impl Names for () {}
 
-/// How much of the markup counts.
+/// How much of the markup counts. Escapes always do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
-    /// Escapes and tags, as in code.
+    /// Only emoji, as in labels.
+    Plain,
+    /// Only tags, as in code.
     Tags,
-    /// Also emoji.
+    /// Tags and emoji.
     Emoji,
     /// Also emphasis, code and quotations.
     Styles,
+    /// The same with the marks and links of Markdown.
+    Markdown,
 }
 
 /// Appends markup to a text.
@@ -55,32 +65,59 @@ pub struct Parser<'a> {
 
 impl Parser<'_> {
     /// Appends `source`.
-    pub fn push(&mut self, mut source: &str, level: Level) {
+    pub fn push(&mut self, source: &str, level: Level) {
         if level < Level::Styles {
             return self.inline(source, level);
         }
-        while let Some((before, rest)) = source.split_once(FENCE)
-            && let Some((code, after)) = rest.split_once(FENCE)
-        {
-            self.lines(before);
-            let code = code.strip_prefix('\n').unwrap_or(code);
-            self.span(code.strip_suffix('\n').unwrap_or(code), EntityKind::Code);
-            source = after;
+        let (mut done, mut fences) = (0, source.match_indices(FENCE).map(|(at, _)| at));
+        while let (Some(open), Some(close)) = (fences.next(), fences.next()) {
+            let code = &source[open + FENCE.len()..close];
+            if !code.trim().is_empty() {
+                self.lines(&source[done..open], level);
+                done = close + FENCE.len();
+                self.code_block(code, level, &source[done..]);
+            }
         }
-        self.lines(source);
+        self.lines(&source[done..], level);
+    }
+
+    /// A line break keeps the code apart from a word that touches its fence.
+    fn code_block(&mut self, code: &str, level: Level, after: &str) {
+        let is_language = |name: &str| name.len() <= MAX_LANGUAGE_BYTES && name.chars().all(char::is_alphanumeric);
+        let (language, code) = match code.split_once('\n') {
+            Some(("", rest)) => ("", rest),
+            Some((first, rest)) if level == Level::Markdown && is_language(first) && !rest.trim().is_empty() => {
+                (first, rest)
+            }
+            _ => ("", code),
+        };
+        if self.text.body.ends_with(|c: char| !c.is_whitespace()) {
+            self.text.push("\n");
+        }
+        self.code(code.strip_suffix('\n').unwrap_or(code), language);
+        if after.starts_with(|c: char| !c.is_whitespace()) {
+            self.text.push("\n");
+        }
+    }
+
+    fn code(&mut self, source: &str, language: &str) {
+        let start = self.text.body.len();
+        self.inline(source, Level::Tags);
+        self.text.mark(start, EntityKind::Code, language);
     }
 
     /// `>` quotes its line, and `>>>` all that follow.
-    fn lines(&mut self, source: &str) {
+    fn lines(&mut self, source: &str, level: Level) {
         let (mut quote, mut quotes_all) = (None, false);
-        for (index, mut line) in source.split('\n').enumerate() {
+        let mut lines = source.split('\n').enumerate().peekable();
+        while let Some((index, mut line)) = lines.next() {
             let mut is_quoted = quotes_all;
-            if !quotes_all && (index > 0 || self.text.body.is_empty() || self.text.body.ends_with('\n')) {
-                let marks = [">>>", "&gt;&gt;&gt;", ">", "&gt;"].into_iter().enumerate();
-                if let Some((place, rest)) = marks.filter_map(|(at, mark)| Some((at, line.strip_prefix(mark)?))).next()
-                {
-                    (is_quoted, quotes_all, line) = (true, place < 2, rest.strip_prefix(' ').unwrap_or(rest));
-                }
+            if !quotes_all
+                && (index > 0 || self.text.body.is_empty() || self.text.body.ends_with('\n'))
+                && let Some((rest, is_all)) = quotation(line)
+                && (!rest.trim().is_empty() || quote.is_some() || is_all && lines.peek().is_some())
+            {
+                (is_quoted, quotes_all, line) = (true, is_all, rest);
             }
             if let Some(start) = quote.take_if(|_| !is_quoted) {
                 self.text.mark(start, EntityKind::Quote, "");
@@ -91,133 +128,62 @@ impl Parser<'_> {
             if is_quoted {
                 quote.get_or_insert(self.text.body.len());
             }
-            self.inline(line.strip_suffix('\r').unwrap_or(line), Level::Styles);
+            self.inline(line.strip_suffix('\r').unwrap_or(line), level);
         }
         if let Some(start) = quote {
             self.text.mark(start, EntityKind::Quote, "");
         }
     }
 
-    fn span(&mut self, source: &str, kind: EntityKind) {
-        let start = self.text.body.len();
-        self.inline(source, if kind == EntityKind::Code { Level::Tags } else { Level::Styles });
-        self.text.mark(start, kind, "");
-    }
-
-    /// A span ends at the first closing mark of its kind, so spans nest at most once per kind.
-    fn inline(&mut self, mut source: &str, level: Level) {
-        // A mark that has found no end is not searched for again.
-        let mut may_close = [level == Level::Styles; STYLES.len()];
-        let mut is_in_word = false;
-        while let Some(c) = source.chars().next() {
-            let after = &source[c.len_utf8()..];
-            let style = STYLES.iter().position(|(mark, _)| *mark == c).filter(|style| may_close[*style]);
-            let mut length = c.len_utf8();
-            if let Some((escape, plain)) = ESCAPES.iter().find(|(escape, _)| source.starts_with(escape)) {
-                self.text.push(plain);
-                length = escape.len();
-            } else if let Some(tag) = tag(source) {
-                self.push_tag(tag);
-                length += tag.len() + 1;
-            } else if is_in_word || level == Level::Tags {
-                self.text.body.push(c);
-            } else if let Some(address) = bare_address(source) {
-                self.text.push(&unescaped(address));
-                length = address.len();
-            } else if let Some((emoji, name_bytes)) = (c == ':').then(|| shortcode(after)).flatten() {
-                self.text.push(emoji);
-                length += name_bytes + 1;
-            } else if c == '@' && self.links_names && name_length(after) > 0 {
-                let name = &after[..name_length(after)];
-                self.push_tag(&format!("{}{name}", if EVERYBODY.contains(&name) { '!' } else { '@' }));
-                length += name.len();
-            } else if let Some(style) = style.filter(|_| opens(c, after)) {
-                match span_length(c, after) {
-                    Some(inner) => {
-                        self.span(&after[..inner], STYLES[style].1);
-                        length += inner + 1;
-                    }
-                    None => (may_close[style], length) = (false, 0),
-                }
-            } else {
-                self.text.body.push(c);
+    fn inline(&mut self, source: &str, level: Level) {
+        let (mut done, mut starts) = (0, Vec::new());
+        for (range, markup) in scan(source, level, self.links_names) {
+            self.text.push(&unescaped(&source[done..range.start]));
+            done = range.end;
+            match markup {
+                Markup::Tag(tag) => self.tag(&tag),
+                Markup::Emoji(emoji) => self.text.push(emoji),
+                Markup::Code(code) => self.code(code, ""),
+                Markup::Open => starts.push(self.text.body.len()),
+                Markup::Close(kind) => self.text.mark(starts.pop().unwrap_or_default(), kind, ""),
             }
-            is_in_word = c.is_alphanumeric();
-            source = &source[length..];
         }
+        self.text.push(&unescaped(&source[done..]));
     }
 
-    /// `@U1`, `#C1|general`, `!here`, `https://example.org|label`.
-    fn push_tag(&mut self, tag: &str) {
-        let tag = unescaped(tag);
-        let (target, label) = tag.split_once('|').unwrap_or((&tag, ""));
-        let label = Some(label).filter(|label| !label.is_empty());
-        match target.split_at_checked(1) {
-            Some(("@", id)) => {
-                let user = self.names.user(id);
-                self.text.push_marked(&format!("@{user}"), EntityKind::Mention, &user);
+    fn tag(&mut self, tag: &Tag<'_>) {
+        match *tag {
+            Tag::User { id, label } => {
+                let id = unescaped(id);
+                let user = self.names.user(&id);
+                // The label of a translated id is a former name.
+                let name = if user == id && !label.is_empty() { unescaped(label) } else { user.clone() };
+                self.text.push_marked(&format!("@{}", name.trim_start_matches('@')), EntityKind::Mention, &user);
             }
-            Some(("#", id)) => {
-                self.text.push(&format!("#{}", label.map_or_else(|| self.names.channel(id), str::to_owned)))
-            }
-            Some(("!", all)) if EVERYBODY.contains(&all) => {
-                self.text.push_marked(&format!("@{all}"), EntityKind::MentionAll, "");
-            }
-            // A user group or a date.
-            Some(("!", other)) => self.text.push(label.unwrap_or(other)),
-            // A template has left the address empty.
-            _ if target.is_empty() => self.text.push(label.unwrap_or_default()),
-            _ => {
-                let mut shown = Text::default();
-                if let Some(label) = label {
-                    emojis(label, &mut shown);
-                }
-                self.text.push_link(if label.is_some() { &shown.body } else { target }, target);
-            }
+            Tag::Channel { id, label: "" } => self.text.push(&format!("#{}", self.names.channel(&unescaped(id)))),
+            Tag::Channel { label, .. } => self.text.push(&format!("#{}", unescaped(label))),
+            Tag::Everybody(name) => self.text.push_marked(&format!("@{name}"), EntityKind::MentionAll, ""),
+            Tag::Group(id) => self.text.push(&format!("@{id}")),
+            Tag::Link { address, label } => push_link(self.text, label, &unescaped(address)),
         }
     }
 }
 
-/// Appends plain text, with emoji for their short codes.
-pub(crate) fn emojis(mut source: &str, text: &mut Text) {
-    while let Some((before, after)) = source.split_once(':') {
-        text.push(before);
-        let found = shortcode(after).filter(|_| !before.ends_with(char::is_alphanumeric));
-        text.push(found.map_or(":", |(emoji, _)| emoji));
-        source = &after[found.map_or(0, |(_, name_bytes)| name_bytes + 1)..];
+/// Appends a plain label as a link. Either of the two can be empty.
+pub(crate) fn push_link(text: &mut Text, label: &str, address: &str) {
+    let mut shown = Text::default();
+    Parser { text: &mut shown, names: &mut (), links_names: false }.push(label, Level::Plain);
+    match (shown.body.as_str(), address) {
+        (label, "") => text.push(label),
+        ("", address) => text.push_link(address, address),
+        (label, address) => text.push_link(label, address),
     }
-    text.push(source);
 }
 
-/// The content of the tag with which `source` begins. Other angle brackets, as in `a < b` and `<nil>`, are text.
-fn tag(source: &str) -> Option<&str> {
-    let after = source.strip_prefix('<')?;
-    let tag = &after[..after.find(['<', '>']).filter(|end| after[*end..].starts_with('>'))?];
-    let is_scheme = |scheme: &str| !scheme.is_empty() && scheme.bytes().all(|byte| byte.is_ascii_alphabetic());
-    let is_address = tag.split_once(':').is_some_and(|(scheme, _)| is_scheme(scheme));
-    (is_address || tag.len() > 1 && tag.starts_with(['@', '#', '!', '|'])).then_some(tag)
-}
-
-/// The address with which `source` begins. Marks in it, as in `/_private_/`, are no emphasis.
-fn bare_address(source: &str) -> Option<&str> {
-    let is_address = source.starts_with("https://") || source.starts_with("http://");
-    source.split(|c: char| !is_address || c.is_whitespace() || c == '<').next().filter(|_| is_address)
-}
-
-fn opens(mark: char, after: &str) -> bool {
-    after.starts_with(|next: char| next != mark && (mark == '`' || !next.is_whitespace()))
-}
-
-/// The length of the span that this mark opens. It ends at a word's end, and outside of tags.
-fn span_length(mark: char, after: &str) -> Option<usize> {
-    let mut at = 0;
-    loop {
-        at += after[at..].find([mark, '<'])?;
-        let (inner, rest) = after.split_at(at);
-        let ends_word = || !inner.ends_with(char::is_whitespace) && !rest[1..].starts_with(char::is_alphanumeric);
-        if rest.starts_with(mark) && (mark == '`' || ends_word()) {
-            return Some(at);
-        }
-        at += 1 + tag(rest).map_or(0, |tag| tag.len() + 1);
-    }
+/// A quoted line without its mark, and whether all later lines are quoted too. `>= 5`, `>90%` and `>>` are no quotations.
+fn quotation(line: &str) -> Option<(&str, bool)> {
+    let (rest, is_all) = QUOTES.iter().find_map(|(mark, is_all)| Some((line.strip_prefix(mark)?, *is_all)))?;
+    let is_operator =
+        rest.starts_with(|c: char| c.is_ascii_digit() || c == '=' || c == '>') || rest.starts_with("&gt;");
+    (!is_operator).then(|| (rest.strip_prefix(' ').unwrap_or(rest), is_all))
 }

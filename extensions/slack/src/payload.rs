@@ -1,72 +1,62 @@
-//! Turns the request of an incoming webhook into a message.
+//! Decodes the body of a request. Senders often name the wrong content type, so the body decides.
 
 use std::borrow::Cow;
 
-use serde_json::Value;
-use stentor_engine::{fields::PUSH_TEXT, text::Text};
-use stentor_proto::v1::Send;
+use serde_json::{Map, Value};
 
-use crate::{
-    Error, attachments, blocks,
-    layout::{Layout, field},
-    mrkdwn::Level,
-};
+use crate::Error;
 
 /// The longest request.
 pub const MAX_REQUEST_BYTES: usize = 1024 * 1024;
-const MAX_PUSH_TEXT_BYTES: usize = 240;
 
-/// The message of a request's body, without a conversation. A text above `max_bytes` is shortened: half an alert is better
-/// than none.
-///
-/// # Errors
-/// A body that is no payload, or that has nothing to show.
-pub fn message(body: &[u8], max_bytes: usize) -> Result<Send, Error> {
-    let payload = payload(&String::from_utf8_lossy(body)).and_then(normalized).ok_or(Error::INVALID_PAYLOAD)?;
-    let links_names = matches!(&*field(&payload, "link_names"), "true" | "1") || payload["parse"] == "full";
-    let level = if field(&payload, "mrkdwn") == "false" { Level::Emoji } else { Level::Styles };
-    let [mut out, mut summary] = [(); 2].map(|()| Layout { text: Text::default(), links_names, max_bytes });
-    blocks::write(&mut out, &list(&payload["blocks"]))?;
-    // Beside blocks, `text` is only for notifications.
-    let target = if out.text.body.is_empty() { &mut out } else { &mut summary };
-    target.markup(&field(&payload, "text"), level);
-    attachments::write(&mut out, &list(&payload["attachments"]))?;
-
-    let (mut text, mut summary) = (out.text, summary.text);
-    summary.trim();
-    summary.body.retain(|c| !c.is_control() || c == '\n');
-    summary.shorten(MAX_PUSH_TEXT_BYTES);
-    let mut send = Send::default();
-    let mut reserved = 0;
-    if !summary.body.is_empty() {
-        reserved = PUSH_TEXT.len() + summary.body.len();
-        send.fields.insert(PUSH_TEXT.to_owned(), summary.body);
-    }
-    text.trim();
-    text.shorten(max_bytes);
-    text.fit(reserved);
-    // Addresses can have been added.
-    text.shorten(max_bytes);
-    if text.body.is_empty() {
-        return Err(Error::NO_TEXT);
-    }
-    Ok(Send { text: text.body, entities: text.entities, ..send })
+/// The payload of an incoming webhook: JSON, or a form of either kind with the field `payload`.
+pub(crate) fn of_webhook(body: &[u8]) -> Result<Value, Error> {
+    let body = String::from_utf8_lossy(body);
+    let body = trimmed(&body);
+    let payload = if body.starts_with(['{', '[']) {
+        json(body)
+    } else {
+        // `curl -d 'payload={…}'` encodes nothing, so an `&` can be part of the JSON.
+        let encoded = form(body).find(|(name, _)| name == "payload");
+        encoded.and_then(|(_, value)| json(&value)).or_else(|| json(body.strip_prefix("payload=")?))
+    };
+    payload.and_then(normalized).ok_or(Error::INVALID_PAYLOAD)
 }
 
-/// Senders often name the wrong content type, so the body decides: JSON, or a form of either kind with the field `payload`.
-fn payload(body: &str) -> Option<Value> {
-    let body = body.trim_start_matches('\u{feff}').trim_start();
+/// The arguments of a method: JSON, or a form of either kind. Those of the body replace those of the query.
+pub(crate) fn of_method(query: &str, body: &[u8]) -> Result<Value, Error> {
+    let body = String::from_utf8_lossy(body);
+    let body = trimmed(&body);
+    let argument = |(name, value): Field<'_>| (name.into_owned(), Value::from(value));
+    let mut arguments: Map<_, _> = form_urlencoded::parse(query.as_bytes()).map(argument).collect();
     if body.starts_with(['{', '[']) {
-        return json(body);
+        let Value::Object(members) = json(body).ok_or(Error::new("invalid_json"))? else {
+            return Err(Error::new("json_not_object"));
+        };
+        arguments.extend(members);
+    } else {
+        arguments.extend(form(body).map(argument));
     }
-    if body.starts_with("--") {
-        let boundary = format!("\r\n{}", body.lines().next()?);
-        let mut parts = body.split(&boundary).filter_map(|part| part.split_once("\r\n\r\n"));
-        return json(parts.find(|(headers, _)| headers.contains(" name=\"payload\""))?.1);
-    }
-    // `curl -d 'payload={…}'` encodes nothing, so an `&` can be part of the JSON.
-    let encoded = form_urlencoded::parse(body.as_bytes()).find(|(name, _)| name == "payload");
-    json(&encoded?.1).or_else(|| json(body.strip_prefix("payload=")?))
+    Ok(arguments.into())
+}
+
+fn trimmed(body: &str) -> &str {
+    body.trim_start_matches('\u{feff}').trim_start()
+}
+
+/// A name and its value.
+type Field<'a> = (Cow<'a, str>, Cow<'a, str>);
+
+fn form(body: &str) -> Box<dyn Iterator<Item = Field<'_>> + '_> {
+    let Some(boundary) = body.lines().next().filter(|line| line.starts_with("--")) else {
+        return Box::new(form_urlencoded::parse(body.as_bytes()));
+    };
+    let parts: Vec<_> = body.split(&format!("\r\n{boundary}")).collect();
+    Box::new(parts.into_iter().filter_map(|part| {
+        let (headers, value) = part.split_once("\r\n\r\n")?;
+        let name = headers.split_once(" name=")?.1.trim_start_matches('"').split(['"', ';', '\r']).next()?;
+        Some((name.into(), value.into()))
+    }))
 }
 
 /// Slack also accepts a message inside an array, and an attachment in the place of a message.
@@ -77,7 +67,8 @@ fn normalized(mut payload: Value) -> Option<Value> {
     let object = payload.as_object()?;
     let has = |keys: &[&str]| keys.iter().any(|key| object.get(*key).is_some_and(|value| !value.is_null()));
     if has(&["pretext", "fields", "color", "fallback"]) && !has(&["attachments", "blocks"]) {
-        payload = serde_json::json!({ "link_names": payload["link_names"], "attachments": [payload] });
+        payload["attachments"] = vec![payload.clone()].into();
+        payload["text"] = Value::Null;
     }
     Some(payload)
 }
@@ -112,7 +103,7 @@ fn repaired(mut source: &str) -> String {
 }
 
 /// Some senders encode a list as a string of JSON.
-fn list(value: &Value) -> Cow<'_, Value> {
+pub(crate) fn list(value: &Value) -> Cow<'_, Value> {
     match value.as_str() {
         Some("") => Cow::Owned(Value::Null),
         text => text.and_then(json).map_or(Cow::Borrowed(value), Cow::Owned),

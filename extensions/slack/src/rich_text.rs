@@ -18,7 +18,7 @@ const MAX_INDENT: u64 = 8;
 
 pub(crate) fn write(out: &mut Layout, block: &Value) {
     for (index, part) in items(&block["elements"]).iter().enumerate() {
-        let write = |out: &mut Layout| match &*field(part, "type") {
+        let write = |out: &mut Layout| match part["type"].as_str().unwrap_or_default() {
             "rich_text_list" => list(out, part),
             "rich_text_preformatted" => out.marked(EntityKind::Code, |out| section(out, part)),
             "rich_text_quote" => out.marked(EntityKind::Quote, |out| section(out, part)),
@@ -39,21 +39,26 @@ fn list(out: &mut Layout, list: &Value) {
 }
 
 fn section(out: &mut Layout, section: &Value) {
-    for element in items(&section["elements"]) {
-        let (text, get) = (&mut out.text, |key| field(element, key));
-        let start = text.body.len();
-        match &*get("type") {
-            "link" => text.push_link(&first_field(element, &["text", "url"]), &get("url")),
-            "emoji" => text.push(&emoji(&get("name")).map_or_else(|| format!(":{}:", get("name")), str::to_owned)),
-            "user" => text.push_marked(&format!("@{}", get("user_id")), EntityKind::Mention, &get("user_id")),
-            "broadcast" => text.push_marked(&format!("@{}", get("range")), EntityKind::MentionAll, ""),
-            "usergroup" => text.push(&format!("@{}", get("usergroup_id"))),
-            "channel" => text.push(&format!("#{}", get("channel_id"))),
-            _ => text.push(&first_field(element, &["text", "fallback", "value", "timestamp"])),
+    let Some(elements) = section["elements"].as_array() else { return leaf(out, section) };
+    elements.iter().for_each(|element| self::section(out, element));
+}
+
+fn leaf(out: &mut Layout, element: &Value) {
+    let (text, get) = (&mut out.text, |key| field(element, key));
+    let start = text.body.len();
+    match &*get("type") {
+        "emoji" => text.push(&emoji(&get("name")).map_or_else(|| format!(":{}:", get("name")), str::to_owned)),
+        "user" => text.push_marked(&format!("@{}", get("user_id")), EntityKind::Mention, &get("user_id")),
+        "broadcast" => text.push_marked(&format!("@{}", get("range")), EntityKind::MentionAll, ""),
+        "usergroup" => text.push(&format!("@{}", get("usergroup_id"))),
+        "channel" => text.push(&format!("#{}", get("channel_id"))),
+        _ => {
+            let label = first_field(element, &["text", "label", "fallback", "value", "timestamp", "url", "team_id"]);
+            match &*get("url") {
+                "" => text.push(&label),
+                address => text.push_link(&label, address),
+            }
         }
-        STYLES
-            .iter()
-            .filter(|(name, _)| element["style"][name] == true)
-            .for_each(|(_, kind)| text.mark(start, *kind, ""));
     }
+    STYLES.iter().filter(|(name, _)| element["style"][name] == true).for_each(|(_, kind)| text.mark(start, *kind, ""));
 }

@@ -189,7 +189,7 @@ fn slack_markup_is_converted_only_where_slack_shows_it() {
     for (source, expected) in [
         ("snake_case_name 2*3*4 * a * 12:30:45 :nope:", "snake_case_name 2*3*4 * a * 12:30:45 :nope:"),
         ("*_both_* `*no* :tada:`", "both *no* :tada: <italic both > <bold both > <code *no* :tada: >"),
-        ("a```x &amp;lt;\ny```b", "ax &lt;\nyb <code x &lt;\ny >"),
+        ("a```x &amp;lt;\ny```b", "a\nx &lt;\ny\nb <code x &lt;\ny >"),
         (
             "_<https://a.b/c_ d|e>_ <!here>",
             "e (https://a.b/c_ d) @here <italic e (https://a.b/c_ d) > <mention_all @here >",

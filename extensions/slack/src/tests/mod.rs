@@ -1,14 +1,17 @@
 //! Tests payloads as real senders write them, and any others by properties.
 
+mod markup;
+
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use stentor_engine::{entities, fields::PUSH_TEXT, text::Text};
 use stentor_proto::{
     reason::Reason,
-    v1::EntityKind::{Bold, Code, Italic, Link, Mention, MentionAll, Quote, Strikethrough},
+    v1::EntityKind::{Bold, Code, Italic, Link, Mention, Quote},
 };
 
 use super::*;
+use crate::{content::Content, error::Failure};
 
 const MAX_BYTES: usize = 60 * 1024;
 
@@ -20,46 +23,6 @@ fn shown(payload: &Value) -> Text {
     let send = message(payload.to_string().as_bytes(), MAX_BYTES).unwrap();
     assert_eq!(entities::check(&send.entities, send.text.as_bytes()), Ok(()));
     Text { body: send.text, entities: send.entities }
-}
-
-#[test]
-fn mrkdwn_becomes_entities() {
-    let source = "*b _i_* ~s~ `*c*` :tada: <@ann> <!here> <#C1|ops> <https://e.org/?a=1&amp;b|:fire: l> <mailto:a@e.org>\n\
-                  &gt; q\n>r\nplain\n```\n  x &lt; y\n```\n>>> all\nof it";
-    let text = shown(&json!({ "text": source }));
-    assert_eq!(text.body, "b i s *c* 🎉 @ann @here #ops 🔥 l mailto:a@e.org\nq\nr\nplain\n  x < y\nall\nof it");
-    let expected = [
-        (Bold, "b i", ""),
-        (Italic, "i", ""),
-        (Strikethrough, "s", ""),
-        (Code, "*c*", ""),
-        (Mention, "@ann", "ann"),
-        (MentionAll, "@here", ""),
-        (Link, "🔥 l", "https://e.org/?a=1&b"),
-        (Link, "mailto:a@e.org", "mailto:a@e.org"),
-        (Quote, "q\nr", ""),
-        (Code, "  x < y", ""),
-        (Quote, "all\nof it", ""),
-    ];
-    assert_eq!(text.spans(), expected);
-}
-
-#[test]
-fn what_only_resembles_markup_stays_text() {
-    for source in [
-        "http_requests_total 2*3*4 * a * 12:30:45 :nope: @ann",
-        "load < 5 and time: > 3, <nil>, <script>alert(1)</script>",
-        "https://e.org/_a_/*b*/:tada:",
-        "*two\nlines* ``` open",
-    ] {
-        assert_eq!(shown(&json!({ "text": source })), Text { body: source.into(), entities: vec![] });
-    }
-    assert_eq!(shown(&json!({ "text": "*a < b* <https://e.org|c>" })).spans().len(), 2);
-    let script = shown(&json!({ "text": "<javascript:alert(1)|a> <|b>" }));
-    assert_eq!((script.body.as_str(), script.spans()), ("a (javascript:alert(1)) b", vec![]));
-    assert_eq!(shown(&json!({ "text": "*a* <@b>", "mrkdwn": false })).spans(), [(Mention, "@b", "b")]);
-    let linked = shown(&json!({ "text": "@ann. @channel a@e.org", "link_names": 1 }));
-    assert_eq!(linked.spans(), [(Mention, "@ann", "ann"), (MentionAll, "@channel", "")]);
 }
 
 #[test]
@@ -82,7 +45,7 @@ fn blocks_replace_the_text_which_is_left_for_notifications() {
         { "type": "future", "body": [marked("h")] },
     ] });
     let text = shown(&payload);
-    assert_eq!(text.body, "*v2* 🚀\ndone\na\n<@b>\nchart\n———\nc · d\nOpen\n1. e\n2. @ann\nf · g\nh");
+    assert_eq!(text.body, "*v2* 🚀\ndone\na\n<@b>\nchart\n———\nc · d\n[Approve] · Open\n1. e\n2. @ann\nf · g\nh");
     let expected = [
         (Bold, "*v2* 🚀", ""),
         (Italic, "done", ""),
@@ -93,7 +56,131 @@ fn blocks_replace_the_text_which_is_left_for_notifications() {
     ];
     assert_eq!(text.spans(), expected);
     assert_eq!(message(payload.to_string().as_bytes(), MAX_BYTES).unwrap().fields[PUSH_TEXT], "Deployed");
-    assert_eq!(shown(&json!({ "text": "t", "blocks": [{ "type": "input" }] })).body, "t");
+    let input = json!({ "type": "input", "label": plain("Why?"), "element": { "placeholder": plain("Reason") } });
+    assert_eq!(shown(&json!({ "text": "t", "blocks": [input] })).body, "t\nWhy?\n[Reason]");
+}
+
+#[test]
+fn no_block_loses_what_its_reader_would_see() {
+    let plain = |text: &str| json!({ "type": "plain_text", "text": text });
+    let raw = |text: &str| json!({ "type": "raw_text", "text": text });
+    let rich = |element: Value| json!({ "type": "rich_text", "elements": [element] });
+    let options = json!([{ "text": plain("a") }, { "text": plain("b"), "url": "ftp://b" }]);
+    for (block, expected) in [
+        (
+            json!({ "type": "table", "rows": [[raw(""), raw(":x: &lt;"), { "type": "raw_number", "value": 0 }]] }),
+            "– · :x: &lt; · 0",
+        ),
+        (json!({ "type": "data_table", "caption": "Hosts", "rows": [[raw("a"), null]] }), "Hosts\na · –"),
+        (json!({ "type": "header", "text": { "type": "plain_text", "text": ":x:", "emoji": false } }), ":x:"),
+        (json!({ "type": "context", "elements": [{ "type": "image", "alt_text": "failed" }] }), "[failed]"),
+        (
+            json!({ "type": "section", "text": "a", "accessory": { "type": "datepicker", "initial_date": "2030-01-02" } }),
+            "a\n[2030-01-02]",
+        ),
+        (json!({ "type": "actions", "elements": [{ "type": "overflow", "options": options }] }), "[a] · b (ftp://b)"),
+        (json!({ "type": "image", "slack_file": { "id": "F1" }, "alt_text": "chart" }), "[chart]"),
+        (json!({ "type": "video", "title": plain("a"), "description": plain("b"), "author_name": "c" }), "a\nb\nc"),
+        (json!({ "type": "file", "external_id": "F1" }), "[File F1]"),
+        (json!({ "type": "card", "body": plain("b"), "title": plain("a") }), "a\nb"),
+        (json!({ "type": "container", "child_blocks": [{ "type": "markdown", "text": "**a**" }] }), "a"),
+        (json!({ "type": "task_card", "title": "a", "status": "error", "task_id": "hidden" }), "a\nerror"),
+        (
+            json!({ "type": "data_visualization", "title": "Load", "chart": { "segments": [{ "label": "a", "value": 2 }] } }),
+            "Load\na: 2",
+        ),
+        (rich(json!({ "type": "text", "text": "no section" })), "no section"),
+        (rich(json!({ "elements": [{ "type": "date", "fallback": "May", "url": "ftp://m" }] })), "May (ftp://m)"),
+    ] {
+        assert_eq!(shown(&json!({ "blocks": [block] })).body, expected);
+    }
+}
+
+#[test]
+fn no_attachment_loses_what_its_reader_would_see() {
+    for (attachment, expected) in [
+        (json!({ "fields": [{ "title": "State :fire:", "value": ["a", 1] }, "b"] }), "State 🔥: [\"a\",1]\nb"),
+        (json!({ "fields": "a" }), "a"),
+        (json!({ "fields": { "host": "db_1" } }), "host: db_1"),
+        (json!({ "text": { "type": "mrkdwn", "text": "*a*" }, "thumb_url": "ftp://t" }), "a\nThumbnail (ftp://t)"),
+        (json!({ "author_name": "a", "author_subname": "b", "ts": "86400.5" }), "a b\n1970-01-02 00:00:00 UTC"),
+        (json!({ "fallback": "a", "footer": "b", "ts": 60 }), "a\nb · 1970-01-01 00:01:00 UTC"),
+        (json!({ "text": "a", "ts": i64::MAX }), "a"),
+    ] {
+        assert_eq!(shown(&json!({ "attachments": [attachment] })).body, expected);
+    }
+}
+
+#[test]
+fn an_update_keeps_the_part_that_it_does_not_have() {
+    let content = |payload: Value| Content::parse(&payload, MAX_BYTES).unwrap();
+    let update = |first: Value, second: Value| {
+        let (earlier, _) = content(first).into_message(Default::default()).unwrap();
+        let mut later = content(second);
+        later.keep(&Text { body: earlier.text, entities: earlier.entities }, &earlier.fields);
+        let (send, _) = later.into_message(Default::default()).unwrap();
+        Text { body: send.text, entities: send.entities }
+    };
+    let both = || json!({ "text": "*ä*\n\nb", "attachments": [{ "text": "_c_" }, { "text": "d" }] });
+    let text = update(both(), json!({ "text": "new" }));
+    assert_eq!((text.body.as_str(), text.spans()), ("new\n\nc\n\nd", vec![(Italic, "c", "")]));
+    let text = update(both(), json!({ "attachments": [{ "text": "new" }] }));
+    assert_eq!((text.body.as_str(), text.spans()), ("ä\n\nb\n\nnew", vec![(Bold, "ä", "")]));
+    assert_eq!(update(both(), json!({ "attachments": "[]" })).body, "ä\n\nb");
+    assert_eq!(update(json!({ "attachments": [{ "text": "a" }] }), json!({ "text": "new" })).body, "new\n\na");
+    assert_eq!(update(json!({ "text": "a\n\nb" }), json!({ "text": "new" })).body, "new");
+}
+
+#[test]
+fn a_cut_is_shown_and_reported() {
+    let spaces = " ".repeat(20);
+    for payload in [
+        json!({ "text": "a".repeat(21) }),
+        json!({ "text": "a".repeat(15), "attachments": [{ "text": "b".repeat(15) }] }),
+        json!({ "attachments": [{ "text": format!("{spaces}a"), "footer": "lost" }] }),
+    ] {
+        let (send, is_truncated) = Content::parse(&payload, 20).unwrap().into_message(Default::default()).unwrap();
+        assert!(is_truncated && send.text.ends_with('…'), "{payload}");
+    }
+    assert!(
+        !Content::parse(&json!({ "text": "a".repeat(20) }), 20).unwrap().into_message(Default::default()).unwrap().1
+    );
+}
+
+#[test]
+fn options_that_would_hide_or_remove_a_message_are_refused() {
+    for (body, expected) in [
+        (r#"{"text":"a","response_type":"Ephemeral"}"#, Err("ephemeral_not_supported")),
+        (r#"[{"color":"good","text":"a","response_type":"ephemeral"}]"#, Err("ephemeral_not_supported")),
+        (r#"{"text":"a","replace_original":"true"}"#, Err("replace_original_not_supported")),
+        (r#"{"delete_original":true}"#, Err("delete_original_not_supported")),
+        (r#"{"text":"a","file_ids":["F1"]}"#, Err("file_ids_not_supported")),
+        (
+            r#"{"text":"a","response_type":"in_channel","replace_original":false,"delete_original":0,"file_ids":[]}"#,
+            Ok("a"),
+        ),
+    ] {
+        assert_eq!(raw(body), expected.map(str::to_owned), "{body}");
+    }
+}
+
+#[test]
+fn every_encoding_gives_a_method_the_same_arguments() {
+    let part =
+        |name: &str, value: &str| format!("--x\r\nContent-Disposition: form-data; name={name}\r\n\r\n{value}\r\n");
+    let multipart = part("\"channel\"", "#a") + &part("text", "ä b") + "--x--\r\n";
+    for (query, body) in [
+        ("channel=%23a&text=%C3%A4+b", ""),
+        ("text=other", "channel=%23a&text=%C3%A4+b"),
+        ("channel=%23a", r#"{"text":"ä b"}"#),
+        ("", &multipart),
+    ] {
+        assert_eq!(payload::of_method(query, body.as_bytes()), Ok(json!({ "channel": "#a", "text": "ä b" })), "{body}");
+    }
+    assert_eq!(
+        ["{", "[]"].map(|body| payload::of_method("", body.as_bytes()).unwrap_err().word),
+        ["invalid_json", "json_not_object"]
+    );
 }
 
 #[test]
@@ -107,7 +194,8 @@ fn attachments_become_paragraphs_with_a_dot() {
         { "color": "#439FE0" },
         { "color": "#ccc", "blocks": [{ "type": "section", "text": { "type": "mrkdwn", "text": "grey" } }] },
     ] }));
-    let expected = "top\n\n*pre*\n🔴 Disk\nfull\nUsed: 99\nHosts:\na\nb\nImage\nSilence\nfoot\n\n🟢 only this\n\ngrey";
+    let expected =
+        "top\n\n*pre*\n🔴 Disk\nfull\nUsed: 99\nHosts:\na\nb\nImage\n[Ack] · Silence\nfoot\n\n🟢 only this\n\ngrey";
     assert_eq!(text.body, expected);
     for span in [(Link, "Disk", "https://e.org/a"), (Bold, "Disk", ""), (Quote, "full", ""), (Bold, "Used", "")] {
         assert!(text.spans().contains(&span), "{span:?}");
@@ -154,15 +242,16 @@ fn bad_payloads_get_slacks_errors() {
         assert_eq!(raw(body), Err(word), "{body:.60}");
     }
     for reason in Reason::ALL.iter().filter(|reason| ![Reason::Internal, Reason::SlowMode].contains(reason)) {
-        let is_retried = matches!(Error::from(&reason.refusal()).status, 429 | 500..);
-        assert_eq!(is_retried, reason.retryable(), "{reason:?}");
+        let failure = Failure::from(reason.refusal());
+        assert_eq!(failure.0.is_retried(), reason.retryable(), "{reason:?}");
+        assert_eq!(web_api::refuse(&failure).status() != 200, reason.retryable(), "{reason:?}");
     }
 }
 
 /// With a quadratic search, each of these would take minutes.
 #[test]
 fn the_largest_requests_are_shortened() {
-    for piece in ["*a ", "<", "<a:", ":a", "<https://e.org|ä> ", "@-", "_*~`a`~*_ "] {
+    for piece in ["*a ", "<", "<a:", ":a", "<https://e.org|ä> ", "@-", "_*~`a`~*_ ", "*a*.", "<a|b > "] {
         let text = shown(&json!({ "text": piece.repeat(MAX_REQUEST_BYTES / piece.len() - 99), "link_names": true }));
         assert!(text.body.len() <= MAX_BYTES && text.body.ends_with('…'), "{piece}");
     }
@@ -171,8 +260,7 @@ fn the_largest_requests_are_shortened() {
 fn values() -> impl Strategy<Value = Value> {
     let pieces = "*,_,~,`,```,<,>,|,@,!,#,:,:+1:,:skin-tone-,&gt;,\n, ,a,ä,😀,https://e.org,here,\\u,d83d,\\,\"";
     let pieces = prop::sample::select(pieces.split(',').collect::<Vec<_>>());
-    let types =
-        "section header context actions image mrkdwn plain_text button rich_text rich_text_list link user table";
+    let types = "markdown input card section header context actions image mrkdwn plain_text button rich_text rich_text_list link user table";
     let keys = "type text fields elements accessory url title title_link value color pretext blocks rows user_id";
     let [types, keys] = [types, keys].map(|words| prop::sample::select(words.split(' ').collect::<Vec<_>>()));
     let leaf = prop::collection::vec(pieces, 0..12).prop_map(|pieces| Value::from(pieces.concat()));
