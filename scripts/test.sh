@@ -84,6 +84,7 @@ sdks_and_deploy_files() {
     stage "deploy files" tests/deploy-check.sh
     stage XMPP tests/xmpp.sh scenarios --ignore test_operations.py
     stage "other languages" tests/clients.sh
+    stage policy tests/policy.sh
     stage demo demo
     stage reference scripts/reference.sh check
     stage "soak driver" tests/soak.sh

@@ -1,6 +1,7 @@
 //! Signals: ephemeral messages to a conversation's current followers, or to one user or device among them. The sender must be
 //! allowed to write and each receiver to read; when in doubt, or when a queue is full, the signal is dropped.
 
+use stentor_api::Cluster;
 use stentor_engine::{
     limits,
     rate::Cost,
@@ -35,8 +36,10 @@ impl Session {
     /// Passes on a signal of the device, after a lookup if it is not known that the user may write there.
     pub(super) fn signal(&mut self, signal: v1::Signal) {
         let bytes = signals::size(&signal);
+        let checks = if self.admin { None } else { <dyn Cluster>::content_checks(&*self.core, &self.who.app) };
         // A refused signal costs its sender as much.
-        if let Err(refusal) = self.charge(Cost::signal(bytes)).and_then(|()| signals::check(&signal)) {
+        let valid = self.charge(Cost::signal(bytes)).and_then(|()| signals::check(&signal));
+        if let Err(refusal) = valid.and_then(|()| checks.map_or(Ok(()), |checks| checks.check_signal(&signal))) {
             return self.refuse_signal(&signal.conversation, signal.id, refusal);
         }
         // A broker of an earlier release would relay it without its address.

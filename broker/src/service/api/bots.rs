@@ -109,6 +109,7 @@ pub(super) async fn remove(api: &Api, app: &AppId, user: &str) -> Result<RemoveB
     };
     integrations::change(api, app, remove).await?;
     api.node.gossip.profile_changed(app.as_str(), user.as_str());
+    api.handlers().mark_removed_bot(app, &user).await?;
     api.handlers().remove_inbox(app, &user).await.map(|()| RemoveBotResponse {})
 }
 

@@ -28,7 +28,11 @@ impl Handlers {
     pub async fn create(&self, claims: &Claims, request: CreateRequest) -> Result<CreateResponse, Refusal> {
         let host = self.cluster.host();
         let conversation = id_for(host, claims, &request)?;
-        self.check_details(claims, request.details.as_ref())?;
+        if request.kind() != ConversationKind::Direct {
+            self.check_labels(claims, &[("conversation", &request.conversation)])?;
+        }
+        self.check_details(claims, request.details.as_ref()).await?;
+        self.check_added(claims, "participants", &request.participants).await?;
         let setup = self.prepare_create(claims, &conversation, &request).await?;
         let admissions = self.admit_participants(claims, &conversation, &request).await?;
         // Without the policy, a plain creation needs no newer apply level.
@@ -73,6 +77,7 @@ impl Handlers {
         let user = user_id(&request.user)?;
         let mut admission = 0;
         if change == Change::Add {
+            self.check_added(claims, "user", &[user.to_string()]).await?;
             self.check_new_users(&claims.app, &[user.as_str()]).await?;
             admission = self.admit_users(claims, &[user.to_string()]).await?.into_values().next().unwrap_or_default();
         }
@@ -104,7 +109,7 @@ impl Handlers {
     /// Changes title, description, picture and fields.
     pub async fn update(&self, claims: &Claims, request: UpdateRequest) -> Result<UpdateResponse, Refusal> {
         let conversation = conversation_id(&request.conversation)?;
-        self.check_details(claims, request.details.as_ref())?;
+        self.check_details(claims, request.details.as_ref()).await?;
         self.check_open_to(claims, request.details.as_ref()).await?;
         let change = ChangeDetails {
             actor: Some(actor(claims)),

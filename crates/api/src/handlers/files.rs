@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use stentor_engine::{
     command,
-    conversation::files::{self, KEY_BYTES, read},
+    conversation::files::{self, KEY_BYTES, read, staging},
     effect::Outcome,
     rules::LEVEL_5,
 };
 use stentor_proto::{
     Bytes, Message,
+    encryption::FILE_TYPE,
     file_queries::Find,
     ids::{AppId, ShardId, UserId},
     internal::{
@@ -81,6 +82,10 @@ impl Handlers {
         let drawn = files::id_of(Salt { high: host.random(), low: host.random() });
         let file = File { id: drawn.clone(), ..files::described(file) };
         files::check(&file)?;
+        // An encrypted file skips `file_types` and the scanner, and the URL of a staged one can be passed on.
+        if file.content_type == FILE_TYPE && conversation.starts_with(staging::PREFIX) {
+            return Err(Reason::NotEncrypted.refusal());
+        }
         // Without a declared type, the content decides.
         self.check_policy(claims, file.size, Some(file.content_type.as_str()).filter(|it| !it.is_empty()))?;
         let create = CreateFile {

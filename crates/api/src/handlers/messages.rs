@@ -6,6 +6,7 @@ use stentor_engine::{
     effect::Outcome,
     limits,
     rules::{LEVEL_4, LEVEL_5},
+    session::signals,
 };
 use stentor_proto::{
     ids::{AppId, ConversationId},
@@ -199,7 +200,13 @@ impl Handlers {
 
     /// Sends a signal to the conversation's current followers, or to those that it is addressed to.
     pub async fn signal(&self, claims: &Claims, signal: Signal) -> Result<SignalResponse, Refusal> {
-        stentor_engine::session::signals::check(&signal)?;
+        signals::check(&signal)?;
+        self.checks(claims).map_or(Ok(()), |checks| checks.check_signal(&signal))?;
+        self.relay_signal(claims, signal).await
+    }
+
+    /// As [`Self::signal`], for one whose text has passed the word filters.
+    pub(super) async fn relay_signal(&self, claims: &Claims, signal: Signal) -> Result<SignalResponse, Refusal> {
         // A broker of an earlier release would relay it without its address.
         if !signal.to_user.is_empty() {
             self.check_level(LEVEL_5)?;

@@ -20,6 +20,7 @@ mod guard;
 mod inbox;
 mod invitations;
 mod keys;
+mod labels;
 mod messages;
 mod mini_apps;
 pub(crate) mod partial;
@@ -71,8 +72,6 @@ use crate::Cluster;
 
 /// Gateways in one `LocateResponse`.
 const MAX_GATEWAYS: usize = 8;
-/// The longest label, which is a description.
-const MAX_LABEL_BYTES: usize = 4 * 1024;
 
 /// The implementations of all methods; cheap to clone.
 #[derive(Clone)]
@@ -128,20 +127,6 @@ impl Handlers {
     /// The word filters and the hook that apply to a caller.
     fn checks(&self, claims: &Claims) -> Option<Arc<crate::screening::Checks>> {
         if claims.admin { None } else { self.cluster.content_checks(&claims.app) }
-    }
-
-    /// Refuses a user's names, titles and other short texts if they have a word of the app's filters.
-    fn check_labels(&self, claims: &Claims, labels: &[(&str, &str)]) -> Result<(), Refusal> {
-        let Some(checks) = self.checks(claims) else { return Ok(()) };
-        // A longer one is refused for its length.
-        let mut short = labels.iter().filter(|(_, text)| text.len() <= MAX_LABEL_BYTES);
-        short.try_for_each(|(field, text)| checks.check_label(field, text))
-    }
-
-    /// The same for a conversation's details.
-    fn check_details(&self, claims: &Claims, details: Option<&stentor_proto::v1::Details>) -> Result<(), Refusal> {
-        let labels = details.map(|it| [("details.title", it.title()), ("details.description", it.description())]);
-        self.check_labels(claims, labels.as_ref().map_or(&[], |labels| labels))
     }
 
     /// Checks and proposes a conversation's command; refusals of `apply` are errors here.

@@ -31,6 +31,8 @@ impl Handlers {
             creator.ok_or_else(|| Reason::PermissionDenied.with("only a user's own token creates passwords"))?;
         let host = self.cluster.host();
         DeviceId::from_field("device", &device)?;
+        // XMPP clients show it as the resource.
+        self.check_labels(claims, &[("device", &device)])?;
         if device == creator.device {
             return Err(Reason::AlreadyExists.invalid("device", quoted(&device), "another device than the caller's"));
         }

@@ -2,17 +2,21 @@
 
 use std::time::Duration;
 
+use futures_util::future::try_join;
 use serde::Deserialize;
 use serde_json::json;
 use stentor_engine::{
     bot::scope,
     conversation::payment,
     effect::Outcome,
+    fields::FORWARDED_FROM,
     rules::{LEVEL_5, LEVEL_6},
 };
 use stentor_proto::{
     ids::AppId,
-    internal::{BeginPayment, BotUpdateRow, ConfirmPayment, FindPaymentRequest, SettlePayment, change_payment::Step},
+    internal::{
+        BeginPayment, BotCheck, BotUpdateRow, ConfirmPayment, FindPaymentRequest, SettlePayment, change_payment::Step,
+    },
     payment_queries::Find,
     reason::Reason,
     v1::{
@@ -27,7 +31,7 @@ use stentor_transport::{
 use tokio::time::{Instant, sleep};
 use twox_hash::XxHash3_64;
 
-use super::{Handlers, actor, conversation_id, fresh_id};
+use super::{Handlers, actor, conversation_id, fresh_id, user_id};
 use crate::card::{Card, Invoice};
 
 /// How long a checkout waits for its seller.
@@ -73,11 +77,12 @@ impl Handlers {
         let (seller, invoice) = self.invoice(claims, &conversation, seq).await?;
         let provider =
             self.cluster.integrations(&claims.app).payment_provider.clone().ok_or(Reason::NoPaymentProvider)?;
-        let bot = self.selling_bot(claims, (&conversation, seq), &seller, invoice.confirm).await?;
+        let check_seller = || Box::pin(self.selling_bot(claims, (&conversation, seq), &seller, invoice.confirm));
+        let bot = check_seller().await?;
         let client_id = if client_id.is_empty() { fresh_id(self.cluster.host()) } else { client_id };
         let begin = BeginPayment {
             seq,
-            seller,
+            seller: seller.clone(),
             amount: invoice.total(),
             currency: invoice.currency,
             payload: invoice.payload,
@@ -92,6 +97,10 @@ impl Handlers {
         let mut payment = self.query::<Find>(claims, &conversation, &own).await?;
         if let Some(bot) = bot.filter(|_| payment.status() == PaymentStatus::Unconfirmed) {
             payment = self.ask_seller(claims, (&conversation, &client_id), &bot, payment).await?;
+            // The seller, the payer or the invoice may have changed during the wait.
+            if payment.status() == PaymentStatus::Open {
+                check_seller().await?;
+            }
         }
         match payment.status() {
             PaymentStatus::Open => {}
@@ -119,7 +128,7 @@ impl Handlers {
         }
     }
 
-    /// The bot that has sent an invoice. Nobody should pay a bot that can no longer deliver.
+    /// The bot that has sent an invoice; `None` for an admin token. Nobody should pay a seller who can no longer deliver.
     async fn selling_bot(
         &self,
         claims: &Claims,
@@ -127,15 +136,35 @@ impl Handlers {
         seller: &str,
         must_confirm: bool,
     ) -> Result<Option<Bot>, Refusal> {
+        // One text for all causes, since no response tells a user of a block.
         let closed = || Reason::CheckoutRefused.with("the seller takes no payments");
-        let Some(bot) = scope::bot(&self.cluster.integrations(&claims.app), seller).cloned() else {
-            return if must_confirm { Err(closed()) } else { Ok(None) };
+        if self.cluster.suspensions(&claims.app, &[seller]).await?.pop().flatten().is_some() {
+            return Err(closed());
+        }
+        let seller = Claims { user: user_id(seller)?, device: None, admin: false, ..claims.clone() };
+        let Some(bot) = scope::bot(&self.cluster.integrations(&claims.app), seller.user.as_str()).cloned() else {
+            let is_removed = must_confirm || self.was_bot(&claims.app, &seller.user).await?;
+            return if is_removed { Err(closed()) } else { Ok(None) };
         };
         match self.bot_message(claims, conversation, seq).await {
-            Err(refusal) if refusal.reason != Reason::UnknownBot.code() => Err(refusal),
-            Ok(_) if !bot.disabled && scope::has(&bot, BotScope::Payments) => Ok(Some(bot)),
-            _ => Err(closed()),
+            Err(refusal) if refusal.reason != Reason::UnknownBot.code() => return Err(refusal),
+            // Clients name a forwarded message's author, who would not get the money.
+            Ok((message, _)) if !message.fields.contains_key(FORWARDED_FROM) => {}
+            _ => return Err(closed()),
         }
+        let has_voice = match self.check_voice(&seller, conversation).await {
+            Err(refusal) if refusal.retryable => return Err(refusal),
+            result => result.is_ok(),
+        };
+        let (payer, seller) = (&claims.user, &seller.user);
+        let blocks = try_join(self.blocks(claims, payer, seller), self.blocks(claims, seller, payer)).await?;
+        let sells = !bot.disabled && scope::has(&bot, BotScope::Payments) && has_voice && blocks == (false, false);
+        if sells { Ok(Some(bot)) } else { Err(closed()) }
+    }
+
+    /// Refuses a caller who has left the conversation, or is muted or blocked there.
+    async fn check_voice(&self, claims: &Claims, conversation: &str) -> Result<(), Refusal> {
+        self.bot_members(claims, conversation, Vec::new(), BotCheck::Press).await.map(drop)
     }
 
     /// Returns the payment once its seller has responded, or after the timeout.
@@ -176,6 +205,17 @@ impl Handlers {
         let ConfirmCheckoutRequest { conversation, payment, refusal } = request;
         let id = conversation_id(&conversation)?;
         self.check_labels(claims, &[("refusal", &refusal)])?;
+        if self.bot_of(claims).is_ok() {
+            let found = self.find_payment(claims, &conversation, &payment).await?;
+            match found.status() {
+                // This also checks that the invoice still exists. A seller can refuse after deleting it.
+                PaymentStatus::Unconfirmed if refusal.is_empty() => {
+                    Box::pin(self.bot_message(claims, &conversation, found.seq)).await?;
+                }
+                PaymentStatus::Unconfirmed => self.check_voice(claims, &conversation).await?,
+                _ => {}
+            }
+        }
         let step = Step::Confirm(ConfirmPayment { payment: payment.clone(), refusal });
         self.propose(&claims.app, &id, &payment::change(&claims.app, &id, Some(actor(claims)), step)).await?;
         self.find_payment(claims, &conversation, &payment).await

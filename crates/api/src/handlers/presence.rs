@@ -55,6 +55,7 @@ impl Handlers {
         if text.contains(char::is_control) {
             return Err(Reason::Malformed.with("`text` cannot contain line breaks or other control characters"));
         }
+        self.check_labels(claims, &[("text", &text)])?;
         let state = if state == PresenceState::Online { PresenceState::Unspecified } else { state };
         let until_ms = if for_ms == 0 { 0 } else { self.cluster.host().wall_ms().saturating_add(for_ms) };
         let (state, text) = (state.into(), Bytes::from(text));

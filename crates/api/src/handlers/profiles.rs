@@ -9,11 +9,11 @@ use stentor_engine::{
     effect::Outcome,
     fields::SOURCE_ID,
     slots,
-    user::update_profile::{take_fields, with_avatar},
+    user::update_profile::{take_fields, update_profile_with, with_avatar},
 };
 use stentor_proto::{
     Bytes, Message,
-    ids::{ConversationId, ShardId, UserId},
+    ids::{AppId, ConversationId, ShardId, UserId},
     internal::{Command, Lookup},
     method::{
         Method,
@@ -22,8 +22,8 @@ use stentor_proto::{
     reason::Reason,
     text::quoted,
     v1::{
-        BlockRequest, BlockResponse, GetProfilesRequest, GetProfilesResponse, ListBlockedResponse, Profile, Refusal,
-        UpdateProfileRequest, UpdateProfileResponse, UserProfile,
+        BlockRequest, BlockResponse, GetProfilesRequest, GetProfilesResponse, ListBlockedResponse, ListRequest,
+        Profile, Refusal, UpdateProfileRequest, UpdateProfileResponse, UserProfile,
     },
 };
 use stentor_transport::token::Claims;
@@ -34,6 +34,10 @@ use super::{Handlers, query::decode_response, user_id, users::on_behalf};
 pub(super) const MOST_USERS: usize = 100;
 /// Shards that are asked at a time.
 const AT_ONCE: usize = 16;
+/// The profile field that tells a removed bot from the user of an admin token.
+const WAS_BOT: &str = "stentor.was_bot";
+/// The fields that only admin tokens read and write, in every app.
+const ADMIN_FIELDS: [&str; 2] = [SOURCE_ID, WAS_BOT];
 
 impl Handlers {
     /// Changes the caller's profile, or for an admin anybody's.
@@ -42,7 +46,9 @@ impl Handlers {
         claims: &Claims,
         request: UpdateProfileRequest,
     ) -> Result<UpdateProfileResponse, Refusal> {
-        self.change_profile(claims, &request.user, request.profile.unwrap_or_default(), Bytes::new()).await?;
+        let profile = request.profile.unwrap_or_default();
+        self.check_profile(claims, &profile).await?;
+        self.change_profile(claims, &request.user, profile, Bytes::new()).await?;
         Ok(UpdateProfileResponse {})
     }
 
@@ -54,7 +60,6 @@ impl Handlers {
         profile: Profile,
         image: Bytes,
     ) -> Result<(), Refusal> {
-        self.check_labels(claims, &[("profile.name", profile.name())])?;
         let claims = on_behalf(claims, user)?;
         self.check_new_users(&claims.app, &[claims.user.as_str()]).await?;
         let policy = self.cluster.app_config(&claims.app).policy.clone().unwrap_or_default();
@@ -63,7 +68,7 @@ impl Handlers {
         let reserved = [policy.backend_written_fields, policy.backend_only_fields].concat();
         if !claims.admin {
             check_not_reserved(&profile, &reserved)?;
-            check_not_reserved(&profile, &[SOURCE_ID.to_owned()])?;
+            check_not_reserved(&profile, &ADMIN_FIELDS.map(str::to_owned))?;
         }
         let made = with_avatar(&claims.app, &claims.user, (profile, reserved), image);
         let changed = self.change_own(&claims, &made).await.map(drop);
@@ -72,6 +77,36 @@ impl Handlers {
             self.cluster.gossip().profile_changed(claims.app.as_str(), claims.user.as_str());
         }
         changed
+    }
+
+    /// Marks the profile of a bot that has been removed, which closes its invoices.
+    pub async fn mark_removed_bot(&self, app: &AppId, user: &UserId) -> Result<(), Refusal> {
+        // A profile would put an unknown or erased id into the directory.
+        if !self.is_known(app, user).await? {
+            return Ok(());
+        }
+        let profile = Profile { fields: [(WAS_BOT.to_owned(), "true".to_owned())].into(), ..Profile::default() };
+        // As a reserved field, it also fits into a full profile.
+        let made = update_profile_with(app, user, profile, vec![WAS_BOT.to_owned()]);
+        self.change_own(&as_admin(app, user), &made).await.map(drop)
+    }
+
+    /// Whether [`Self::mark_removed_bot`] has marked this user.
+    pub(super) async fn was_bot(&self, app: &AppId, user: &UserId) -> Result<bool, Refusal> {
+        Ok(self.whole_profile(app, user).await?.is_some_and(|profile| profile.fields.contains_key(WAS_BOT)))
+    }
+
+    /// Whether a user has a profile, a conversation or a device. A contact request alone does not make an id known.
+    pub(super) async fn is_known(&self, app: &AppId, user: &UserId) -> Result<bool, Refusal> {
+        let (claims, first) = (as_admin(app, user), ListRequest { limit: 1, ..ListRequest::default() });
+        Ok(self.whole_profile(app, user).await?.is_some()
+            || !self.own_list(&claims, first, "").await?.conversations.is_empty()
+            || !self.devices(&claims).await?.devices.is_empty())
+    }
+
+    async fn whole_profile(&self, app: &AppId, user: &UserId) -> Result<Option<Profile>, Refusal> {
+        let mut found = self.profiles(&as_admin(app, user), GetProfilesRequest::default(), usize::MAX).await?;
+        Ok(found.profiles.pop().and_then(|found| found.profile))
     }
 
     /// Whether the policy keeps a profile field from the caller.
@@ -139,7 +174,7 @@ impl Handlers {
             for found in &mut profiles {
                 found.profile.take_if(|profile| {
                     take_fields(profile, hidden);
-                    profile.fields.remove(SOURCE_ID);
+                    profile.fields.retain(|name, _| !ADMIN_FIELDS.contains(&name.as_str()));
                     *profile == Profile::default()
                 });
             }
@@ -192,6 +227,10 @@ impl Handlers {
         }
         if self.has_both(claims, conversation).await? { Ok(()) } else { Err(Reason::PermissionDenied.refusal()) }
     }
+}
+
+fn as_admin(app: &AppId, user: &UserId) -> Claims {
+    Claims { app: app.clone(), user: user.clone(), device: None, admin: true, expires_s: 0 }
 }
 
 /// Refuses a user's change of a field that only the backend writes.

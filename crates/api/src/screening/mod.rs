@@ -9,6 +9,7 @@ pub mod fuzz;
 mod hook;
 mod hook_queue;
 mod requests;
+mod signals;
 #[cfg(test)]
 mod tests;
 mod words;
@@ -18,6 +19,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use stentor_proto::{
+    encryption::MESSAGE_TYPE,
     ids::AppId,
     internal::{Integrations, StoredSendHook},
     reason::Reason,
@@ -46,6 +48,11 @@ const ALL: usize = usize::MAX;
 const CACHED_APPS: usize = 4_096;
 /// A node logs the failures of an app's hook at most this often.
 const LOG_EVERY_MS: u64 = 10_000;
+/// The start of Stentor's own content types.
+const OWN_TYPES: &str = "application/vnd.stentor.";
+/// What follows it in the types of messages that clients know, before `+json`.
+const OWN_NAMES: [&str; 10] =
+    ["card", "contact", "event", "invitation", "invoice", "location", "poll", "press", "sticker", "tasks"];
 
 /// The metrics of a node's checks.
 #[derive(Clone, Default)]
@@ -116,10 +123,36 @@ impl Screener {
     }
 }
 
+/// Whether the SDKs choose this content type, so that a filter with a word such as "contact" must not refuse it.
+fn is_built_in(content_type: &str) -> bool {
+    let name = content_type.strip_prefix(OWN_TYPES).and_then(|rest| rest.strip_suffix("+json"));
+    matches!(content_type, "" | "text/plain" | "text/plain; charset=utf-8" | "application/json" | MESSAGE_TYPE)
+        || name.is_some_and(|name| OWN_NAMES.contains(&name))
+}
+
 impl Checks {
+    pub(crate) fn has_word(&self, text: &str) -> bool {
+        !self.filters.find(text).is_empty()
+    }
+
     /// Refuses a name, title or reaction with a word of any filter. These are never masked.
     pub(crate) fn check_label(&self, field: &str, text: &str) -> Result<(), Refusal> {
-        if self.filters.find(text).is_empty() {
+        if !self.has_word(text) {
+            return Ok(());
+        }
+        self.node.counters.refused.inc();
+        Err(words::blocked(field))
+    }
+
+    /// Like [`Self::check_label`], for the strings of a JSON value.
+    pub(crate) fn check_json(&self, field: &str, json: &str) -> Result<(), Refusal> {
+        let (content_type, body) = ("application/json".into(), json.to_owned().into());
+        self.check_content(field, &Content { content_type, body, ..Content::default() })
+    }
+
+    /// Refuses a content that a filter would refuse or mask.
+    fn check_content(&self, field: &str, content: &Content) -> Result<(), Refusal> {
+        if matches!(content.filtered(&self.filters, usize::MAX), Ok(None)) {
             return Ok(());
         }
         self.node.counters.refused.inc();
@@ -127,9 +160,14 @@ impl Checks {
     }
 
     /// Like [`Self::check_label`], for a text that can be long.
-    pub(crate) async fn check_text(self: Arc<Self>, owner: &Owner, text: String) -> Result<(), Refusal> {
+    pub(crate) async fn check_text(
+        self: Arc<Self>,
+        owner: &Owner,
+        field: &'static str,
+        text: String,
+    ) -> Result<(), Refusal> {
         let threads = self.node.threads.clone();
-        threads.run_sized(owner, text.len(), move || self.check_label("text", &text)).await?
+        threads.run_sized(owner, text.len(), move || self.check_label(field, &text)).await?
     }
 
     /// Checks a text that continues. Returns the bytes of its last word if only that word matches, since it may be the start
@@ -137,7 +175,7 @@ impl Checks {
     pub(crate) async fn check_unfinished(self: Arc<Self>, owner: &Owner, text: String) -> Result<usize, Refusal> {
         let (threads, bytes) = (self.node.threads.clone(), text.len());
         let check = move || {
-            if self.filters.find(&text).is_empty() {
+            if !self.has_word(&text) {
                 return Ok(0);
             }
             let finished = text.trim_end_matches(char::is_alphanumeric);
@@ -148,6 +186,11 @@ impl Checks {
 
     /// Applies the word filters, to a large content on another thread.
     async fn filter(&self, user: &str, content: &Content) -> Result<Option<Content>, Refusal> {
+        // Clients show the type of a message that they cannot display.
+        let content_type = String::from_utf8_lossy(&content.content_type);
+        if !is_built_in(&content_type) && self.has_word(&content_type) {
+            return Err(words::blocked("contentType"));
+        }
         let values = content.fields.values().chain(content.entities.iter().map(|entity| &entity.value));
         let (bytes, max_bytes) =
             (content.body.len() + values.map(String::len).sum::<usize>(), self.node.max_body_bytes);

@@ -12,6 +12,7 @@ use stentor_engine::{
     },
     limits,
     rules::{LEVEL_5, LEVEL_6},
+    session::signals,
 };
 use stentor_proto::{
     Message, bot_queries,
@@ -82,7 +83,7 @@ impl Handlers {
     }
 
     /// The bot, if it is in the conversation and the caller may address it there.
-    async fn reachable_bot(
+    pub(crate) async fn reachable_bot(
         &self,
         claims: &Claims,
         (conversation, bot): (&str, &str),
@@ -174,6 +175,7 @@ impl Handlers {
         if !url.is_empty() && !buttons::is_web_url(&url) {
             return Err(Reason::Malformed.with("`url` needs http or https, without spaces or a password"));
         }
+        self.check_labels(claims, &[("url", &url)])?;
         let signal = Signal { conversation, content_type: ANSWER_TYPE.into(), to_user: user, ..Signal::default() };
         let body = json!({ "update": update, "text": text, "alert": alert, "url": url });
         self.signal_text(claims, signal, &text, body).await.map(|()| BotAnswerResponse {})
@@ -245,9 +247,11 @@ impl Handlers {
     async fn signal_text(&self, claims: &Claims, signal: Signal, text: &str, body: Value) -> Result<(), Refusal> {
         self.reachable_bot(claims, (&signal.conversation, claims.user.as_str()), BotCheck::Send).await?;
         if let Some(checks) = self.checks(claims) {
-            checks.check_text(&crate::queue_owner(claims), text.to_owned()).await?;
+            checks.check_text(&crate::queue_owner(claims), "text", text.to_owned()).await?;
         }
-        self.signal(claims, Signal { body: body.to_string().into(), ..signal }).await.map(drop)
+        let signal = Signal { body: body.to_string().into(), ..signal };
+        signals::check(&signal)?;
+        self.relay_signal(claims, signal).await.map(drop)
     }
 }
 
