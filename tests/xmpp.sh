@@ -2,6 +2,7 @@
 # Tests of XMPP. The tools are installed into the cache outside the clone. STENTOR_BIN names a prebuilt binary.
 #   scenarios [PYTEST ARGS]   raw XML against one cluster
 #   conformance [--help]      aioxmpp's end-to-end tests against Stentor and against Prosody
+#   sendxmpp                  Debian's go-sendxmpp, 100 runs to a user and to a room
 #   install CLIENT            installs slixmpp, converse or profanity for the browser tests, and prints its path
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -53,6 +54,11 @@ conformance)
     step "XMPP features are advertised" "$python" -m pytest -q -p no:cacheprovider tests/xmpp/test_advertised.py
   step "XMPP conformance" "$python" tests/xmpp/conformance.py --source "$cache/aioxmpp-$aioxmpp_version" \
     --prosody "$prosody" "${@:2}"
+  ;;
+sendxmpp)
+  python=$(scripts/python.sh)
+  root=$(tests/servers/debian.sh go-sendxmpp)
+  step "go-sendxmpp" "$python" tests/xmpp/sendxmpp.py "$root/usr/bin/go-sendxmpp"
   ;;
 install)
   case ${2:-} in

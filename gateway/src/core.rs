@@ -10,7 +10,6 @@ use std::{
 };
 
 use arc_swap::ArcSwap;
-use hashbrown::{HashMap, hash_map::Entry};
 use parking_lot::Mutex;
 use stentor_api::{RateLimiter, Services};
 use stentor_engine::{
@@ -47,7 +46,7 @@ use crate::{
     inbox::{Inbox, Purpose},
     link::Links,
     metrics::Metrics,
-    sessions::{SessionPlace, Sessions},
+    sessions::{DeviceSessions, SessionPlace, Sessions},
     shard::{Around, Shard, Ticket, shard_of},
 };
 
@@ -142,7 +141,7 @@ pub struct Core {
     removed_brokers: Mutex<BTreeMap<BrokerId, String>>,
     keys: watch::Sender<Arc<Keys>>,
     placed: watch::Sender<bool>,
-    sessions: Mutex<HashMap<Who, (SessionNo, Arc<Inbox>)>>,
+    sessions: Mutex<DeviceSessions>,
     /// Devices that have gone, each with the moment from which on that is certain.
     left: Mutex<VecDeque<(u64, Departure)>>,
     started: Instant,
@@ -474,28 +473,19 @@ impl Core {
         self.view.load().shards.values().all(|shard| shard.lock().is_idle())
     }
 
-    /// A session was opened: it ends an older one of its device on this gateway. Refused when it is the older one.
-    pub(crate) fn enter(&self, who: &Who, session_no: SessionNo, inbox: &Arc<Inbox>) -> Result<(), Reason> {
-        let mut sessions = self.sessions.lock();
-        match sessions.entry(who.clone()) {
-            Entry::Occupied(entry) if entry.get().0 > session_no => return Err(Reason::SessionSuperseded),
-            Entry::Occupied(mut entry) => entry.insert((session_no, inbox.clone())).1.supersede(),
-            Entry::Vacant(entry) => drop(entry.insert((session_no, inbox.clone()))),
-        }
-        Ok(())
+    /// See [`DeviceSessions::enter`].
+    pub(crate) fn enter(&self, who: &Who, number: SessionNo, inbox: &Arc<Inbox>, shares: bool) -> Result<(), Reason> {
+        self.sessions.lock().enter(who, number, inbox, shares)
     }
 
     /// The credential of a device's session at this gateway.
     pub(crate) fn caller_of(&self, who: &Who) -> Option<Caller> {
-        self.sessions.lock().get(who)?.1.caller().map(Arc::unwrap_or_clone)
+        self.sessions.lock().newest(who)?.caller().map(Arc::unwrap_or_clone)
     }
 
     /// A session's connection ended.
     pub(crate) fn leave(&self, who: &Who, inbox: &Arc<Inbox>) {
-        let mut sessions = self.sessions.lock();
-        if sessions.get(who).is_some_and(|(_, current)| Arc::ptr_eq(current, inbox)) {
-            sessions.remove(who);
-        }
+        self.sessions.lock().leave(who, inbox);
     }
 
     fn with<T>(&self, id: ShardId, what: impl FnOnce(&mut Shard, &Around<'_>) -> T) -> Option<T> {

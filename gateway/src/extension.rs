@@ -205,6 +205,7 @@ impl Core {
     }
 
     /// Serves a device session for a caller that the extension has authenticated. It returns the two directions of its frames.
+    /// Several such sessions of a device can run at once, and each of their sends needs a client id.
     pub fn open_session(self: &Arc<Self>, caller: Caller) -> (mpsc::Sender<Bytes>, mpsc::Receiver<Bytes>) {
         let (to_client, from_session) = mpsc::channel(SESSION_CHUNKS);
         let (to_session, from_client) = mpsc::channel(SESSION_CHUNKS);

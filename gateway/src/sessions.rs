@@ -1,11 +1,12 @@
 //! Gives each session a small number, so that a conversation needs four bytes per watcher. Shards take the read lock on
 //! the fan-out path, so the write lock must stay rare and short.
 
-use std::sync::Arc;
+use std::{collections::HashMap, sync::Arc};
 
 use parking_lot::{RwLock, RwLockReadGuard};
+use stentor_proto::{ids::SessionNo, reason::Reason};
 
-use crate::{fanout::grow, inbox::Inbox, wakeups::Wakeups};
+use crate::{core::Who, fanout::grow, inbox::Inbox, wakeups::Wakeups};
 
 /// A session's place at this gateway, its own until it has left.
 pub(crate) type SessionPlace = u32;
@@ -71,6 +72,37 @@ impl Sessions {
     /// For telling several at once.
     pub(crate) fn read(&self) -> RwLockReadGuard<'_, Places> {
         self.places.read()
+    }
+}
+
+/// The connections of each device at this gateway, the newest last. Only a shared session has several.
+#[derive(Default)]
+pub(crate) struct DeviceSessions(HashMap<Who, (SessionNo, Vec<Arc<Inbox>>)>);
+
+impl DeviceSessions {
+    /// Adds a connection, which ends the device's others unless it `shares` their session. An older session is refused.
+    pub(crate) fn enter(&mut self, who: &Who, new: SessionNo, inbox: &Arc<Inbox>, shares: bool) -> Result<(), Reason> {
+        let (current, inboxes) = self.0.entry(who.clone()).or_insert_with(|| (new, Vec::with_capacity(1)));
+        if *current > new {
+            return Err(Reason::SessionSuperseded);
+        }
+        if std::mem::replace(current, new) < new || !shares {
+            inboxes.drain(..).for_each(|old| old.supersede());
+        }
+        inboxes.push(inbox.clone());
+        Ok(())
+    }
+
+    pub(crate) fn newest(&self, who: &Who) -> Option<&Arc<Inbox>> {
+        self.0.get(who)?.1.last()
+    }
+
+    pub(crate) fn leave(&mut self, who: &Who, inbox: &Arc<Inbox>) {
+        let Some((_, inboxes)) = self.0.get_mut(who) else { return };
+        inboxes.retain(|other| !Arc::ptr_eq(other, inbox));
+        if inboxes.is_empty() {
+            self.0.remove(who);
+        }
     }
 }
 

@@ -9,7 +9,8 @@ import pytest
 from conftest import accepts
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from test_archive import Page, walk
-from test_messages import bodies, join, send, texts
+from test_contacts import status
+from test_messages import bodies, join, position, said, send, texts
 from test_passwords import create, is_refused
 from wire import SM
 from world import User, XmppCluster, until
@@ -78,6 +79,32 @@ def test_sessions_and_passwords_outlast_a_split_and_a_killed_leader(start):
         assert is_refused(reader, passwords[reader])
 
 
+def test_one_password_works_at_two_gateways_at_once(start):
+    cluster = start(gateways=2)
+    ann, bob = User(cluster, "ann"), User(cluster, "bob")
+    chat, password = ann.direct(bob), create(ann)
+    first = ann.connect(password=password, resource="a")
+    cluster.describe("gateway-2")
+    second, script = (ann.connect(password=password, resource=name) for name in ("b", None))
+    for number in range(20):
+        for name, client in zip("abc", (first, second, script), strict=True):
+            send(client, bob.jid, f"{name}{number}")
+    until(lambda: len(texts(bob, chat)) == 60)
+    for name in "abc":
+        assert [text for text in texts(bob, chat) if text[0] == name] == [f"{name}{number}" for number in range(20)]
+    script.close()
+    seq = bob.say(chat, "answer")
+    second.expect(said("answer"))
+    second.close()
+    first.send("<inactive xmlns='urn:xmpp:csi:0'/>")
+    until(lambda: status(ann)[0] == "AWAY")
+    first.expect(said("answer"))
+    until(lambda: first.sync() or position(bob, chat, ann, "delivered") == seq)
+    second = ann.connect(password=password)
+    ann.call("Users/RemoveDevice", device="gajim")
+    assert first.stream_error() == second.stream_error() == "not-authorized"
+
+
 def backend_token(user):
     """A token of a key that a backup has. It lacks the key `dev`, and a password ends with its creator's key."""
     cluster = user.cluster
@@ -119,17 +146,23 @@ def test_a_restore_keeps_passwords_missed_messages_and_archive_ids(start, tmp_pa
 def test_an_outage_acknowledges_nothing_and_is_reported_at_the_close(start):
     cluster = start()
     ann, bob = User(cluster, "ann"), User(cluster, "bob")
-    chat = ann.direct(bob)
-    client = ann.connect(presence=False, sm=True)
+    carol = User(cluster, "carol")
+    chat, other = ann.direct(bob), ann.direct(carol)
+    carol.say(other, "ready")
+    client = ann.connect(sm=True)
+    client.expect(said("ready"))
     send(client, bob.jid, "stored")
     client.send(f"<r xmlns='{SM}'/>")
-    client.expect("a[@h='1']")
+    client.expect("a[@h='4']")
     client.auto_ack = False
     with frozen_broker(cluster):
         name = send(client, bob.jid, "in doubt")
+        send(client, carol.jid, "behind it")
         client.send(f"<r xmlns='{SM}'/></stream:stream>")
         client.expect("error/resource-constraint", timeout=60)
-    assert {stanza.get("h") for stanza in client.inbox if stanza.tag == "a"} == {"1"}
+    assert {stanza.get("h") for stanza in client.inbox if stanza.tag == "a"} == {"4"}
+    # The session has gone on without its client.
+    until(lambda: "behind it" in texts(carol, other))
     again = ann.connect()
     send(again, bob.jid, "in doubt", name=name)
     send(again, bob.jid, "last")

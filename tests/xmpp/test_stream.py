@@ -397,8 +397,9 @@ def test_an_inactive_or_disconnected_client_is_away(ann):
     until(lambda: state() == "PRESENCE_STATE_AWAY")
 
 
-def test_a_second_connection_of_a_device_ends_the_first(ann):
-    first, other, second = ann.connect(), ann.connect("tablet"), ann.connect()
+def test_a_second_connection_of_a_resource_ends_the_first(ann):
+    first, other, second = (ann.connect(device, resource="same") for device in ("xmpp", "tablet", "xmpp"))
+    assert first.jid == second.jid
     assert first.stream_error() == "conflict"
     other.sync()
     second.sync()

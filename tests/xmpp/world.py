@@ -37,8 +37,8 @@ class XmppCluster(harness.Cluster):
         super().dev("--xmpp", "--brokers=1", "--shards=2", "--no-search")
         return self.describe()
 
-    def up(self, brokers=1, shards=1):
-        super().up("--xmpp", f"--brokers={brokers}", f"--shards={shards}", "--no-search")
+    def up(self, brokers=1, shards=1, gateways=1):
+        super().up("--xmpp", f"--brokers={brokers}", f"--shards={shards}", f"--gateways={gateways}", "--no-search")
         return self.describe()
 
     def restart_gateway(self, **settings):
@@ -48,8 +48,9 @@ class XmppCluster(harness.Cluster):
         self.run("cluster", "start", "gateway-1", env=env)
         self.describe()
 
-    def describe(self):
-        self.ca, self.app, self.gateway = self.file["ca"], self.file["app"], self.node("gateway-1")
+    def describe(self, gateway="gateway-1"):
+        """Clients connect to this gateway from now on."""
+        self.ca, self.app, self.gateway = self.file["ca"], self.file["app"], self.node(gateway)
         self.key = load_pem_private_key(Path(self.file["signing_key"]["private_key"]).read_bytes(), None)
         xmpp = self.gateway["xmpp"]
         self.domain, self.websocket_url = xmpp["domain"], xmpp["websocket"]

@@ -10,14 +10,15 @@ use crate::{
     dispatch::{Iq, IqResult},
     error::{Condition, StanzaError},
     jid::Target,
-    messages, ns, rooms,
+    messages,
+    ns::{self, CAPS},
+    pep, rooms,
     session::Session,
     upload,
     xml::Element,
 };
 
 pub(crate) const VERSION: &str = "jabber:iq:version";
-const CAPS: &str = "http://jabber.org/protocol/caps";
 const CAPS_NODE: &str = "urn:stentor:xmpp";
 const NAME: &str = "Stentor";
 
@@ -28,12 +29,12 @@ static SERVER: LazyLock<Entity> = LazyLock::new(|| {
 
 static ACCOUNT: LazyLock<Entity> = LazyLock::new(|| {
     let own = [ns::DISCO_ITEMS, ns::PING, contacts::VCARD];
-    Entity::new("account", "registered", &[&own, messages::ACCOUNT_FEATURES, rooms::ACCOUNT_FEATURES])
+    Entity::new("account", "registered", &[&own, messages::ACCOUNT_FEATURES, rooms::ACCOUNT_FEATURES, pep::FEATURES])
 });
 
 /// Every other address gets the same response, so it does not tell which users exist.
 static OTHER_ACCOUNT: LazyLock<Entity> =
-    LazyLock::new(|| Entity::new("account", "registered", &[&[ns::DISCO_ITEMS, contacts::VCARD]]));
+    LazyLock::new(|| Entity::new("account", "registered", &[&[ns::DISCO_ITEMS, contacts::VCARD], pep::FEATURES]));
 
 /// What any user can receive, whatever their client. Clients offer corrections and reactions only if they find them here.
 static USER: LazyLock<Entity> = LazyLock::new(|| {
@@ -45,6 +46,7 @@ static USER: LazyLock<Entity> = LazyLock::new(|| {
         "urn:xmpp:message-retract:1",
         "urn:xmpp:reactions:0",
         "urn:xmpp:receipts",
+        "urn:xmpp:reference:0",
         "urn:xmpp:reply:0",
     ];
     Entity::new("client", "pc", &[&features])
@@ -114,8 +116,8 @@ pub(crate) fn iq(session: &Session, iq: &Iq<'_>) -> IqResult {
     let payload = match (&*iq.payload.name, &*iq.payload.ns, iq.to) {
         ("ping", ns::PING, Target::Server | Target::Account) => return Ok(None),
         ("query", ns::DISCO_INFO, Target::Server) => SERVER.info(iq.payload)?,
-        ("query", ns::DISCO_INFO, Target::Account) => ACCOUNT.info(iq.payload)?,
-        ("query", ns::DISCO_INFO, _) => OTHER_ACCOUNT.info(iq.payload)?,
+        ("query", ns::DISCO_INFO, Target::Account) => ACCOUNT.info(iq.payload)?.with_child(pep::identity()),
+        ("query", ns::DISCO_INFO, _) => OTHER_ACCOUNT.info(iq.payload)?.with_child(pep::identity()),
         ("query", ns::DISCO_ITEMS, _) if iq.payload.attribute("node").is_some() => return Err(unknown_node()),
         ("query", ns::DISCO_ITEMS, Target::Server) => {
             let uploads = upload::is_available(session).then_some(&session.domain.uploads);

@@ -7,7 +7,8 @@ use futures_util::future::BoxFuture;
 use stentor_engine::session::client::Output;
 
 use crate::{
-    contacts, disco, error::StanzaError, jid::Target, messages, ns, rooms, session::Session, upload, xml::Element,
+    contacts, disco, error::StanzaError, jid::Target, messages, ns, pep, profiles, rooms, session::Session, upload,
+    xml::Element,
 };
 
 /// The rest of a stanza's work, which later stanzas need not wait for. The stanza is acknowledged only after it.
@@ -43,7 +44,7 @@ async fn iq(session: &Arc<Session>, stanza: &Element, to: &Target) -> Result<(),
     let is_set = match stanza.attribute("type") {
         Some("get") => false,
         Some("set") => true,
-        Some("result" | "error") => return Ok(()),
+        Some("result" | "error") => return Box::pin(pep::capabilities_came(session, stanza)).await,
         _ => return Err(StanzaError::bad_request("an iq needs a type")),
     };
     let mut children = stanza.children();
@@ -53,9 +54,10 @@ async fn iq(session: &Arc<Session>, stanza: &Element, to: &Target) -> Result<(),
     let iq = Iq { to, is_set, payload };
     let result = match (to, &*payload.ns) {
         (_, ns::MAM | ns::CARBONS | ns::MODERATE) => messages::iq(session, &iq).await,
-        (Target::Room { .. } | Target::RoomService, _) | (Target::Account, ns::PRIVATE | ns::PUBSUB) => {
+        (Target::Room { .. } | Target::RoomService, _) | (Target::Account, ns::PRIVATE) => {
             rooms::iq(session, &iq).await
         }
+        (Target::Account | Target::User { .. }, ns::PUBSUB | ns::PUBSUB_OWNER) => Box::pin(pep::iq(session, &iq)).await,
         (Target::UploadService, _) => upload::iq(session, &iq).await,
         (_, ns::DISCO_INFO | ns::DISCO_ITEMS | ns::PING) => disco::iq(session, &iq),
         _ => contacts::iq(session, &iq).await,
@@ -83,6 +85,9 @@ pub(crate) fn error_response(stanza: &Element, error: &StanzaError) -> Option<El
 
 /// Shows an output to each feature. An error ends the stream: the client reconnects and continues from its cursors.
 pub(crate) async fn update(session: &Arc<Session>, update: Update) -> Result<(), StanzaError> {
+    if let Output::Profiles(users) = &update {
+        Box::pin(profiles::reload(session, users)).await;
+    }
     contacts::update(session, &update).await?;
     rooms::update(session, &update).await?;
     messages::update(session, &update).await

@@ -109,7 +109,7 @@ fn session() -> Arc<Session> {
     device.connected(0, "", &[]);
     receive(&mut device, &welcome.clone().into());
     let user = UserId::new("ann").expect("a valid id");
-    Arc::new(Session::new(Arc::new(NoClock), Arc::new(Domain::new("x")), user, welcome, device))
+    Arc::new(Session::new(Arc::new(NoClock), Arc::new(Domain::new("x")), (user, ""), welcome, device))
 }
 
 fn receive(device: &mut Device, frame: &ServerFrame) {

@@ -102,6 +102,27 @@ pub(crate) fn decode(part: &str) -> Option<String> {
     String::from_utf8(percent_decoded(&part)?).ok().filter(|id| encode(id) == part)
 }
 
+/// Follows the encoded device id in the resource of a device's further connection.
+pub(crate) fn suffix(random: u32) -> String {
+    format!("~{random:08x}")
+}
+
+/// Whether it is empty, or made by [`suffix`].
+pub(crate) fn is_suffix(text: &str) -> bool {
+    let number = text.strip_prefix('~').and_then(|hex| u32::from_str_radix(hex, 16).ok());
+    text.is_empty() || number.is_some_and(|number| suffix(number) == text)
+}
+
+/// The URI of a bare JID (RFC 5122).
+pub(crate) fn uri(jid: &str) -> String {
+    format!("xmpp:{}", jid.replace('%', "%25"))
+}
+
+/// The JID in a URI.
+pub(crate) fn of_uri(uri: &str) -> Option<String> {
+    String::from_utf8(percent_decoded(uri.strip_prefix("xmpp:")?.split('?').next()?)?).ok()
+}
+
 /// `None` if a `%` lacks its two hexadecimal digits.
 pub(crate) fn percent_decoded(text: &str) -> Option<Vec<u8>> {
     let (mut rest, mut bytes) = (text.bytes(), Vec::with_capacity(text.len()));

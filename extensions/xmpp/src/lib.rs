@@ -10,9 +10,12 @@ mod error;
 mod extension;
 #[doc(hidden)]
 pub mod fuzz;
+mod hints;
 mod jid;
 mod messages;
 mod ns;
+mod pep;
+mod profiles;
 mod rooms;
 mod session;
 mod stream;

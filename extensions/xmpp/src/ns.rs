@@ -16,5 +16,10 @@ pub(crate) const MODERATE: &str = "urn:xmpp:message-moderate:1";
 pub(crate) const UPLOAD: &str = "urn:xmpp:http:upload:0";
 pub(crate) const PRIVATE: &str = "jabber:iq:private";
 pub(crate) const PUBSUB: &str = "http://jabber.org/protocol/pubsub";
+pub(crate) const PUBSUB_OWNER: &str = "http://jabber.org/protocol/pubsub#owner";
+pub(crate) const PUBSUB_EVENT: &str = "http://jabber.org/protocol/pubsub#event";
+pub(crate) const NICK: &str = "http://jabber.org/protocol/nick";
+pub(crate) const CAPS: &str = "http://jabber.org/protocol/caps";
+pub(crate) const VCARD_UPDATE: &str = "vcard-temp:x:update";
 /// Of the element that names Stentor's refusal reason in a stanza error.
 pub(crate) const REASON: &str = "urn:stentor:reason";

@@ -1,7 +1,13 @@
 //! What the handlers of stanzas and events share: who is signed in, the device's session, and the stanzas for the client.
-//! A delivered cursor moves only after the client has confirmed every stanza that was emitted before it.
+//! A delivered cursor moves only after the client has confirmed every message that was emitted before it.
 
-use std::{collections::VecDeque, sync::Arc};
+use std::{
+    collections::VecDeque,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
+};
 
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
@@ -14,7 +20,7 @@ use stentor_proto::{
 };
 use tokio::sync::{Notify, oneshot};
 
-use crate::{contacts, jid::Domain, messages, rooms, xml::Element};
+use crate::{contacts, jid::Domain, messages, pep, profiles, rooms, xml::Element};
 
 /// Time and randomness, from the gateway.
 pub(crate) trait Environment: Send + Sync {
@@ -32,6 +38,18 @@ pub(crate) trait Environment: Send + Sync {
     fn uploads(&self) -> Option<&stentor_gateway::extension::Slots> {
         None
     }
+    /// What the gateway's sessions know of avatars.
+    fn photos(&self) -> Option<&profiles::Photos> {
+        None
+    }
+    /// Refuses a text of at most 16 KiB that has a word of the app's filters.
+    fn check_words(&self, _app: &str, _text: &str) -> Result<(), Refusal> {
+        Ok(())
+    }
+    /// Whether the app's policy keeps users from choosing their names.
+    fn backend_writes_names(&self, _app: &str) -> bool {
+        false
+    }
 }
 
 pub(crate) type Device = DeviceSession<oneshot::Sender<SendAnswer>, oneshot::Sender<Result<response::Result, Refusal>>>;
@@ -40,7 +58,7 @@ pub(crate) type Device = DeviceSession<oneshot::Sender<SendAnswer>, oneshot::Sen
 #[derive(Debug)]
 pub(crate) enum Outgoing {
     Stanza(Element),
-    /// The cursor to move when the client has confirmed all earlier stanzas.
+    /// The cursor to move when the client has confirmed all earlier messages.
     Delivered(ConversationId, Seq),
 }
 
@@ -52,8 +70,11 @@ pub(crate) struct Session {
     pub(crate) user: UserId,
     pub(crate) device_id: String,
     pub(crate) bare_jid: String,
-    /// Its resource is the encoded device id.
+    /// Its resource is the encoded device id and `suffix`.
     pub(crate) full_jid: String,
+    /// Empty, unless the device had another connection at the login.
+    pub(crate) suffix: String,
+    is_abandoned: AtomicBool,
     pub(crate) device: Mutex<Device>,
     pub(crate) outgoing: Mutex<VecDeque<Outgoing>>,
     /// Notified when the driver has taken `outgoing`, which it does only while the client keeps up.
@@ -63,13 +84,16 @@ pub(crate) struct Session {
     pub(crate) messages: Mutex<messages::State>,
     pub(crate) rooms: Mutex<rooms::State>,
     pub(crate) contacts: Mutex<contacts::State>,
+    /// No other lock is taken while one of these two is held.
+    pub(crate) profiles: Mutex<profiles::State>,
+    pub(crate) pep: Mutex<pep::State>,
 }
 
 impl Session {
     pub(crate) fn new(
         environment: Arc<dyn Environment>,
         domain: Arc<Domain>,
-        user: UserId,
+        (user, suffix): (UserId, &str),
         welcome: v1::Welcome,
         device: Device,
     ) -> Self {
@@ -79,7 +103,9 @@ impl Session {
             domain,
             app: welcome.app,
             user,
-            full_jid: format!("{bare_jid}/{}", crate::jid::encode(&welcome.device)),
+            full_jid: format!("{bare_jid}/{}{suffix}", crate::jid::encode(&welcome.device)),
+            suffix: suffix.to_owned(),
+            is_abandoned: AtomicBool::new(false),
             device_id: welcome.device,
             bare_jid,
             device: device.into(),
@@ -89,6 +115,8 @@ impl Session {
             messages: Mutex::default(),
             rooms: Mutex::default(),
             contacts: Mutex::default(),
+            profiles: Mutex::default(),
+            pep: Mutex::default(),
         }
     }
 
@@ -118,7 +146,23 @@ impl Session {
 
     /// Moves the delivered cursor, once the client has confirmed what was emitted so far.
     pub(crate) fn delivered(&self, conversation: &ConversationId, seq: Seq) {
-        self.outgoing.lock().push_back(Outgoing::Delivered(conversation.clone(), seq));
+        if !self.is_abandoned() {
+            self.outgoing.lock().push_back(Outgoing::Delivered(conversation.clone(), seq));
+        }
+    }
+
+    /// Gives up the delivery to this client. Handlers then skip what it has missed, and queue no more cursors.
+    pub(crate) fn abandon(&self) {
+        self.is_abandoned.store(true, Relaxed);
+    }
+
+    pub(crate) fn is_abandoned(&self) -> bool {
+        self.is_abandoned.load(Relaxed)
+    }
+
+    /// Applies the app's word filters to a text that no handler of the API gets as one.
+    pub(crate) fn check_words(&self, text: &str) -> Result<(), Refusal> {
+        self.environment.check_words(&self.app, text)
     }
 
     /// An id for a stanza or an idempotency key.
@@ -155,8 +199,9 @@ impl Session {
     pub(crate) fn send(
         &self,
         conversation: &ConversationId,
-        send: v1::Send,
+        mut send: v1::Send,
     ) -> impl Future<Output = Result<Seq, Refusal>> + Send + use<> {
+        send.client_id = messages::own_key(self, conversation, send.client_id);
         let (ticket, answer) = oneshot::channel();
         let queued = self.device.lock().send(self.environment.now_ms(), conversation, send, ticket);
         async move {

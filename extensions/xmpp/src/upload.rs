@@ -80,6 +80,9 @@ fn info(max_bytes: u64) -> Element {
 }
 
 fn requested(request: &Element) -> Result<File, StanzaError> {
+    if request.child("ephemeral", "urn:xmpp:http:upload:purpose:0").is_some() {
+        return Err(StanzaError::new(Condition::FeatureNotImplemented, "a file lasts as long as its message"));
+    }
     let name = request.attribute("filename").filter(|name| !name.is_empty());
     let size = request.attribute("size").and_then(|size| size.parse().ok()).filter(|size| *size > 0);
     let (name, size) =

@@ -102,6 +102,14 @@ pub fn xmpp_stanzas() -> Vec<Vec<u8>> {
         )
         .repeat(2),
         &set("ann@x", "vCard", "vcard-temp", "<FN>Ann</FN>"),
+        &set(
+            "ann@x",
+            "pubsub",
+            "http://jabber.org/protocol/pubsub",
+            "<publish node='urn:xmpp:avatar:data'><item><data xmlns='urn:xmpp:avatar:data'>¦AAAA¦</data></item></publish>",
+        ),
+        "<message to='bob@x'><body>/me ¦ä @bob¦</body><ephemeral xmlns='urn:xmpp:ephemeral:0' timer='9'/>\
+         <reference xmlns='urn:xmpp:reference:0' type='mention' begin='6' end='10' uri='xmpp:bob@x'/></message>",
         // It stays open, since the two sizes have different depths.
         &format!("<message>¦<a{prefixes}>¦¦<p0:b/><b/>¦"),
     ])

@@ -27,7 +27,7 @@ use stentor_transport::{
 };
 use tokio::time::timeout;
 
-use super::{HELLO_TIMEOUT, Outgoing, Rates, Session, Streams, bad_frame, guests, next_use_ms, unexpected};
+use super::{HELLO_TIMEOUT, Outgoing, Rates, Session, Streams, bad_frame, guests, next_use_ms, shared, unexpected};
 use crate::{
     core::{Core, Who},
     inbox::{Inbox, Reply, answer_to},
@@ -58,6 +58,7 @@ impl Session {
             with_deleted: false,
             with_erasures: false,
             with_read_moves: false,
+            shared: None,
             server,
             credit: Credit::default(),
             cursors: Cursors::default(),
@@ -87,7 +88,7 @@ pub(super) async fn greet(
     // A stranger shall not make the gateway hold megabytes.
     reader.set_max_resume_bytes(core.config.limits.max_frame_bytes);
     let hello = hello(core, &mut server, reader).await?;
-    let greeting = check_hello(&hello).map_err(|reason| match reason {
+    let mut greeting = check_hello(&hello).map_err(|reason| match reason {
         Reason::Malformed => {
             reason.invalid("sessionNonce", format!("{} bytes", hello.session_nonce.len()), limits::SESSION_NONCE_BYTES)
         }
@@ -104,6 +105,7 @@ pub(super) async fn greet(
     if timeout(PLACEMENT_TIMEOUT, core.placement_known()).await.is_err() {
         return Err(Reason::Unavailable.with("no broker has told this gateway the cluster's placement"));
     }
+    let is_shared = verified.is_some();
     let mut caller = match verified {
         Some(caller) => *caller,
         None => Box::pin(core.authenticate(&hello.token)).await?,
@@ -127,17 +129,20 @@ pub(super) async fn greet(
     let sign_in = super::sign_in::of(core, &caller, &hello.device_kind)?;
     let is_limited = sign_in.is_some();
     Handlers::new(core.clone()).check_new_users(&who.app, &[who.user.as_str()]).await?;
-    let (session_no, status) = open(core, (&who, &caller), &greeting, sign_in).await?;
+    let (session_no, status) = match is_shared {
+        true => shared::open(core, (&who, &caller), &mut greeting, sign_in).await?,
+        false => open(core, (&who, &caller), &greeting, sign_in).await?,
+    };
     reader.charge_to(core.services.memory.of_user(&caller));
     let inbox = Arc::new(Inbox::of(caller));
-    core.enter(&who, session_no, &inbox).map_err(Reason::refusal)?;
+    core.enter(&who, session_no, &inbox, is_shared).map_err(Reason::refusal)?;
     server.opened(session_no);
     reader.set_max_resume_bytes(MAX_RESUME_BYTES);
     reader.allow_long_requests();
     let mut out = Outgoing::default();
     out.push(welcome(core, &who, &greeting, session_no));
     let mut session = Session::new(core, who, server, inbox, rates);
-    (session.out, session.admin) = (out, admin);
+    (session.out, session.admin, session.shared) = (out, admin, is_shared.then(|| shared::Shared::new(core)));
     session.frame_bytes = frames::longest(&hello, core.config.limits.max_frame_bytes);
     session.with_deleted = hello.with_deleted;
     session.with_erasures = hello.with_erasures;
@@ -179,7 +184,7 @@ async fn hello(core: &Core, server: &mut Server, reader: &mut FrameReader) -> Re
 
 /// Asks the user's shard for the fencing number, and for what he has set. The same nonce gets the same number, so that this may
 /// be repeated.
-async fn open(
+pub(super) async fn open(
     core: &Core,
     (who, caller): (&Who, &Caller),
     greeting: &Greeting,

@@ -15,6 +15,7 @@ mod requests;
 mod rtc;
 mod screening;
 mod sends;
+mod shared;
 mod sign_in;
 mod signals;
 mod streams;
@@ -86,6 +87,7 @@ struct Session {
     with_erasures: bool,
     /// It takes the moves of the user's read cursors. Only on request: the same frame acknowledges a device's own moves.
     with_read_moves: bool,
+    shared: Option<Box<shared::Shared>>,
     server: Server,
     credit: Credit,
     cursors: Cursors,
@@ -169,7 +171,8 @@ pub(crate) async fn serve_frames(core: Arc<Core>, mut writer: FrameWriter, mut r
     metrics.connections.dec();
 }
 
-/// The same for a device whose credential was checked already, so that its hello needs no token.
+/// The same for a device whose credential was checked already, so that its hello needs no token. The session is
+/// [`shared`].
 #[allow(clippy::manual_async_fn, reason = "an async fn would keep a second copy of its arguments")]
 pub(crate) fn serve_caller(
     core: Arc<Core>,

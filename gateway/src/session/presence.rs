@@ -83,7 +83,8 @@ impl Session {
     }
 
     fn device(&self, here: &Here, state: PresenceState) -> Device {
-        let (id, session_no) = (device_hash(self.who.device.as_str()), self.server.session_no().0);
+        let tag = self.shared.as_ref().map_or(0, |shared| u64::from(shared.tag));
+        let (id, session_no) = (device_hash(self.who.device.as_str()) ^ tag, self.server.session_no().0);
         Device { id, session_no, since_ms: here.since_ms, state, seen_ms: 0 }
     }
 

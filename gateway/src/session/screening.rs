@@ -20,6 +20,8 @@ pub(super) struct Run {
     pub(super) shard: ShardId,
     pub(super) conversation: ConversationId,
     pub(super) run: SendRun,
+    /// The client's number of the first send. The run of a shared session has none.
+    pub(super) send_no: u64,
     /// The refusals of single sends, with their places.
     pub(super) invalid: Vec<(usize, Refusal)>,
     pub(super) since: Instant,

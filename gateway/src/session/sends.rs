@@ -22,10 +22,10 @@ use crate::inbox::{Purpose, Reply};
 const ITEM_BYTES: usize = 16;
 
 /// Who sent it where, and its first number.
-struct Head {
-    conversation: String,
-    send_no: u64,
-    done_no: u64,
+pub(super) struct Head {
+    pub(super) conversation: String,
+    pub(super) send_no: u64,
+    pub(super) done_no: u64,
 }
 
 impl Session {
@@ -38,7 +38,9 @@ impl Session {
             client_id: std::mem::take(&mut send.client_id).into(),
             first_try_ms: send.first_try_ms,
         });
-        if let Err(refusal) = self.take(&head, vec![command::item_of(send, client_key)], &[frame_bytes]) {
+        let mut item = command::item_of(send, client_key);
+        let linked = self.link_send(&head, &mut item);
+        if let Err(refusal) = linked.and_then(|()| self.take(&head, vec![item], &[frame_bytes])) {
             self.refuse_sends(&head.conversation, head.send_no, 0..1, &refusal);
         }
     }
@@ -112,13 +114,17 @@ impl Session {
             invalid.extend(refusal.map(|refusal| (place, refusal)));
             item
         };
-        let run = internal::SendRun {
+        let mut run = internal::SendRun {
             actor: Some(command::actor(&self.who.user, Some(&self.who.device), as_admin)),
             send_no,
             done_no,
             session_no: self.server.session_no().0,
             items: items.into_iter().enumerate().map(check).collect(),
         };
+        if self.shared.is_some() {
+            (run.send_no, run.done_no, run.session_no) = (0, 0, 0);
+            invalid.pop().map_or(Ok(()), |(_, refusal)| Err(refusal))?;
+        }
         let checks = if self.admin { None } else { <dyn Cluster>::content_checks(&*self.core, &self.who.app) };
         let held = (checks.is_some() || !self.screening.is_empty()).then(|| run.clone());
         let command = command::send_run(&self.who.app, conversation, run, self.core.level());
@@ -126,7 +132,7 @@ impl Session {
         self.server.sends_started(shard, count, self.core.now_ms());
         if let Some(run) = held {
             let (conversation, since) = (conversation.clone(), Instant::now());
-            self.screening.push(checks, Run { shard, conversation, run, invalid, since });
+            self.screening.push(checks, Run { shard, conversation, run, send_no, invalid, since });
             return Ok(());
         }
         let (conversation, since) = (conversation.to_string(), Instant::now());
@@ -135,8 +141,8 @@ impl Session {
     }
 
     /// Proposes a run that was valid before its checks, which leave it valid.
-    pub(super) fn propose_screened(&mut self, Run { shard, conversation, run, invalid, since }: Run) {
-        let (send_no, count) = (run.send_no, run.items.len());
+    pub(super) fn propose_screened(&mut self, Run { shard, conversation, run, send_no, invalid, since }: Run) {
+        let count = run.items.len();
         let command = command::send_run(&self.who.app, &conversation, run, self.core.level());
         let conversation = conversation.to_string();
         self.propose_to(shard, &command, Purpose::Sends { shard, conversation, send_no, count, invalid, since });
@@ -240,7 +246,10 @@ impl Session {
         for place in places {
             self.core.metrics.refused_sends.inc();
             let (conversation, send_no) = (conversation.into(), send_no + place as u64);
-            self.out.push(v1::SendRefused { conversation, send_no, refusal: Some(refusal.clone()) });
+            // The client of a shared session must not take the device's count for its own.
+            let last = if self.shared.is_some() { send_no.saturating_sub(1) } else { refusal.last };
+            let refusal = Some(Refusal { last, ..refusal.clone() });
+            self.out.push(v1::SendRefused { conversation, send_no, refusal });
         }
     }
 }

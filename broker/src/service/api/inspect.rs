@@ -157,7 +157,9 @@ pub(super) async fn user(api: &Api, admin: &Claims, asked: InspectUserRequest) -
     let mut devices = Vec::new();
     for device in calls.list_devices(him, ListDevicesRequest::default()).await?.devices {
         let mut session = DeviceSession::default();
-        if let Some((gateway, connection)) = connections.get(&device_hash(&device.device)) {
+        // The connections of a shared session differ in the low 16 bits.
+        let hash = device_hash(&device.device);
+        if let Some((_, (gateway, connection))) = connections.iter().find(|(id, _)| (**id ^ hash) >> 16 == 0) {
             (session.gateway, session.connected_ms) = (gateway.clone(), connection.since_ms);
         }
         if !list.only.is_empty() {

@@ -150,6 +150,8 @@ impl Credentials {
     /// For XMPP clients. They get the public certificate if there is one, since not all of them name a host.
     pub fn xmpp_server(&self) -> Result<ServerTls, TlsError> {
         let mut tls = ServerTls::new(self, ANYBODY, ALPN_XMPP, |builder| builder.with_no_client_auth())?;
+        // Writing a ticket to a script that has gone would fail the handshake, and its input would be lost.
+        Arc::make_mut(&mut tls.config).send_tls13_tickets = 0;
         if let Some(public) = self.public.clone() {
             Arc::make_mut(&mut tls.config).cert_resolver = public;
         }

@@ -44,10 +44,10 @@ pub(super) fn send(
     resource: Option<&str>,
 ) -> Result<Option<Pending>, StanzaError> {
     let to = match resource.filter(|resource| *resource != RESOURCE) {
-        None => Some(Address { user: user.clone(), device: String::new() }),
+        None => Some(Address { user: user.clone(), device: String::new(), suffix: String::new() }),
         Some(resource) => Address::of(user, resource),
     };
-    let Some(to) = to else { return Ok(None) };
+    let to = to.ok_or_else(relay::unreachable)?;
     {
         let recipients = &mut session.contacts.lock().directed.recipients;
         recipients.retain(|known| *known != to);

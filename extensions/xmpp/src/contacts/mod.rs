@@ -22,8 +22,8 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 pub(crate) use self::{
     presence::{end, set_inactive},
     relay::{route_iq, route_message},
-    vcard::VCARD,
-    watch::{availability, presence_of, renew_watch},
+    vcard::{VCARD, get as vcard_of},
+    watch::{availability, most_active, presence_of, renew_watch, repeat_presence, shares_presence},
 };
 use crate::{
     disco,
@@ -83,13 +83,19 @@ pub(crate) async fn presence(
         (None | Some("unavailable"), Target::User { user, resource }) => {
             directed::send(session, stanza, user, resource.as_deref())
         }
-        (Some(kind @ ("subscribe" | "subscribed" | "unsubscribe" | "unsubscribed")), to) => match to {
-            Target::User { user, .. } if *user != session.user => {
-                subscriptions::change(session, kind, user).await.map(|()| None)
-            }
-            _ => Ok(None),
-        },
-        (None | Some("unavailable" | "probe" | "error"), _) => Ok(None),
+        (Some(kind @ ("subscribe" | "subscribed" | "unsubscribe" | "unsubscribed")), Target::User { user, .. })
+            if *user != session.user =>
+        {
+            subscriptions::change(session, kind, user).await.map(|()| None)
+        }
+        (Some("probe"), Target::User { user, .. }) => {
+            watch::answer_probe(session, user.as_str());
+            Ok(None)
+        }
+        (Some("error"), _) => Ok(None),
+        (None | Some("unavailable" | "probe" | "subscribe" | "subscribed" | "unsubscribe" | "unsubscribed"), _) => {
+            Err(StanzaError::unsupported())
+        }
         _ => Err(StanzaError::bad_request("the presence has an unknown type")),
     }
 }

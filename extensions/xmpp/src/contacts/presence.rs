@@ -9,7 +9,7 @@ use stentor_proto::{
 };
 
 use super::{directed, lock_lists, renew_watch, roster, subscriptions};
-use crate::{dispatch::Pending, error::StanzaError, messages, ns, rooms, session::Session, xml::Element};
+use crate::{dispatch::Pending, error::StanzaError, messages, ns, pep, rooms, session::Session, xml::Element};
 
 /// As in `SetPresenceRequest`.
 const STATUS_CHARS: usize = 140;
@@ -58,9 +58,10 @@ pub(super) async fn available(session: &Arc<Session>, stanza: &Element) -> Resul
         let _lists = lock_lists(session).await;
         roster::load(session).await?;
         session.contacts.lock().own.is_available = true;
-        subscriptions::deliver_requests(session);
+        subscriptions::deliver_requests(session).await;
         renew_watch(session);
     }
+    pep::presence_sent(session, stanza);
     let text =
         text_of("status").trim().chars().take(STATUS_CHARS).map(|it| if it.is_control() { ' ' } else { it }).collect();
     Ok(store(session, Status { is_busy: show.trim() == "dnd", text }).await?)

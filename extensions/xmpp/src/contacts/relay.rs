@@ -29,7 +29,7 @@ use crate::{
     xml::{self, Element, Node},
 };
 
-/// The body is an [`Id`] and the stanza's XML.
+/// The body is an [`Id`] and the stanza's XML. Its `from` and `to` have only the suffixes of the two resources.
 const STANZA_TYPE: &str = "application/vnd.stentor.xmpp-stanza";
 /// The body is the stanza's [`Id`].
 const ACK_TYPE: &str = "application/vnd.stentor.xmpp-ack";
@@ -45,6 +45,7 @@ const RESERVED: &[&str] = &[
     "eu.siacs.conversations.axolotl",
     "http://jabber.org/protocol/address",
     "http://jabber.org/protocol/muc",
+    "http://jabber.org/protocol/nick",
     "http://jabber.org/protocol/pubsub",
     "http://jabber.org/protocol/xhtml-im",
     "jabber:iq:roster",
@@ -79,6 +80,8 @@ pub(super) struct Address {
     pub(super) user: UserId,
     /// Empty: all devices.
     pub(super) device: String,
+    /// See [`Session::suffix`].
+    pub(super) suffix: String,
 }
 
 #[derive(Debug, Default)]
@@ -93,17 +96,18 @@ pub(super) struct Relay {
 impl Address {
     /// `None` if no device can have the resource.
     pub(super) fn of(user: &UserId, resource: &str) -> Option<Self> {
+        let (resource, suffix) = resource.split_at(resource.find('~').unwrap_or(resource.len()));
         let device = jid::decode(resource).filter(|id| jid::encode(id) == resource && DeviceId::new(id).is_ok())?;
-        Some(Self { user: user.clone(), device })
+        jid::is_suffix(suffix).then(|| Self { user: user.clone(), device, suffix: suffix.to_owned() })
     }
 
     pub(super) fn jid(&self, session: &Session) -> String {
-        format!("{}/{}", session.domain.user_jid(self.user.as_str()), jid::encode(&self.device))
+        format!("{}/{}{}", session.domain.user_jid(self.user.as_str()), jid::encode(&self.device), self.suffix)
     }
 }
 
 /// Absent, native, hidden and blocking devices all get this.
-fn unreachable() -> StanzaError {
+pub(super) fn unreachable() -> StanzaError {
     StanzaError::new(Condition::ServiceUnavailable, "no XMPP client is available at this address")
 }
 
@@ -137,6 +141,21 @@ fn sanitized(mut stanza: Element) -> Option<Element> {
     (passes && stanza.ns == ns::CLIENT && is_portable(&stanza)).then_some(stanza)
 }
 
+/// Applies the word filters to the texts and the attributes of a stanza's payloads.
+fn check_words(session: &Session, stanza: &Element) -> Result<(), Refusal> {
+    fn collect(element: &Element, text: &mut String) {
+        // The base64 of a file transfer has words by chance.
+        for child in element.children().filter(|child| !child.is("data", "http://jabber.org/protocol/ibb")) {
+            text.extend(child.attributes.iter().flat_map(|(_, value)| [value.as_str(), "|"]));
+            text.extend([&child.text(), "|"]);
+            collect(child, text);
+        }
+    }
+    let mut text = String::new();
+    collect(stanza, &mut text);
+    session.check_words(&text)
+}
+
 /// An `<iq/>` of any type to a full JID.
 pub(crate) fn route_iq(session: &Arc<Session>, stanza: &Element, to: &Target) -> Result<Option<Pending>, StanzaError> {
     let is_for_user = matches!(to, Target::User { resource: Some(resource), .. } if resource == RESOURCE);
@@ -149,17 +168,13 @@ pub(crate) fn route_iq(session: &Arc<Session>, stanza: &Element, to: &Target) ->
     }
 }
 
-/// A `<message/>` with nothing to store. It is dropped unless it names a device.
+/// A `<message/>` with nothing to store. It needs the address of a device.
 pub(crate) fn route_message(
     session: &Arc<Session>,
     stanza: &Element,
     to: &Target,
 ) -> Result<Option<Pending>, StanzaError> {
-    match address(to) {
-        Some(to) => send(session, stanza, to),
-        None if stanza.child("body", ns::CLIENT).is_some() => Err(unreachable()),
-        None => Ok(None),
-    }
+    send(session, stanza, address(to).ok_or_else(unreachable)?)
 }
 
 fn address(to: &Target) -> Option<Address> {
@@ -180,7 +195,10 @@ fn signal(session: &Session, to: &Address, content_type: &str, body: Bytes) -> S
 
 fn encode(session: &Session, stanza: &Element, to: &Address) -> (Id, Signal) {
     let (id, mut xml) = (session.environment.random().to_be_bytes(), String::new());
-    stanza.write("", &mut xml);
+    let suffix = |suffix: &str| (!suffix.is_empty()).then(|| suffix.to_owned());
+    let addressed =
+        stanza.clone().with_optional("from", suffix(&session.suffix)).with_optional("to", suffix(&to.suffix));
+    addressed.write("", &mut xml);
     (id, signal(session, to, STANZA_TYPE, [&id, xml.as_bytes()].concat().into()))
 }
 
@@ -191,20 +209,22 @@ pub(super) async fn send_once(session: &Session, stanza: &Element, to: &Address)
 
 /// Queues a stanza behind the earlier ones to the same address.
 pub(super) fn send(session: &Arc<Session>, stanza: &Element, to: Address) -> Result<Option<Pending>, StanzaError> {
-    let (is_iq, is_presence) = (stanza.name == "iq", stanza.name == "presence");
+    // A presence to a user needs no XMPP client, since the user's devices see it anyway.
+    let is_optional = stanza.name == "presence" && (to.device.is_empty() || stanza.attribute("type").is_some());
     if to.user == session.user {
         // A user has no conversation with themselves, so nothing can carry a stanza to their other devices.
-        if to.device == session.device_id {
+        if to.device == session.device_id && to.suffix == session.suffix {
             session.emit(stanza.clone().with("from", &session.full_jid));
-        } else if is_iq || stanza.child("body", ns::CLIENT).is_some() {
+        } else if !is_optional {
             return Err(unreachable());
         }
         return Ok(None);
     }
-    let Some(stanza) = sanitized(stanza.clone()) else { return if is_iq { Err(unreachable()) } else { Ok(None) } };
+    let stanza = sanitized(stanza.clone()).ok_or_else(unreachable)?;
     let may_create = !is_response(&stanza) && stanza.attribute("type") != Some("unavailable");
     let (id, signal) = encode(session, &stanza, &to);
     Reason::BodyTooLarge.at_most("stanza", STANZA_TYPE.len() + signal.body.len(), SIGNAL_BYTES, "bytes")?;
+    check_words(session, &stanza)?;
     let ((ack_sender, ack), (done, is_done)) = (oneshot::channel(), oneshot::channel());
     let mut previous = {
         let relay = &mut session.contacts.lock().relay;
@@ -230,7 +250,7 @@ pub(super) fn send(session: &Arc<Session>, stanza: &Element, to: Address) -> Res
         let _ = done.send(result != Ok(false));
         match result {
             Err(refusal) if refusal.retryable => Err(refusal.into()),
-            Ok(false) | Err(_) if !is_presence => Err(unreachable()),
+            Ok(false) | Err(_) if !is_optional => Err(unreachable()),
             _ => Ok(()),
         }
     })))
@@ -281,9 +301,15 @@ pub(super) fn receive(session: &Arc<Session>, conversation: &ConversationId, sig
         let _ = waiting.and_then(|(_, ack)| ack.take()).map(|ack| ack.send(()));
         return;
     }
-    let from = Address { user, device: signaled.device.clone() };
-    let Some(stanza) = xml::parse(xml).and_then(sanitized) else { return };
-    if !accepts(session, &stanza, &from, signaled.to_device.is_empty()) {
+    let Some(stanza) = xml::parse(xml) else { return };
+    let suffix = |name| stanza.attribute(name).filter(|it| jid::is_suffix(it)).unwrap_or_default().to_owned();
+    let from = Address { user, device: signaled.device.clone(), suffix: suffix("from") };
+    let is_to_bare_jid = signaled.to_device.is_empty();
+    if !is_to_bare_jid && suffix("to") != session.suffix {
+        return;
+    }
+    let Some(stanza) = sanitized(stanza) else { return };
+    if !accepts(session, &stanza, &from, is_to_bare_jid) || check_words(session, &stanza).is_err() {
         return;
     }
     if is_new(session, id) {

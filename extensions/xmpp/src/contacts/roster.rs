@@ -17,6 +17,7 @@ use crate::{
     dispatch::IqResult,
     error::{Condition, StanzaError},
     jid::Target,
+    pep,
     session::Session,
     xml::Element,
 };
@@ -205,6 +206,7 @@ pub(super) async fn publish(session: &Session) -> Result<(), Refusal> {
         });
     }
     renew_watch(session);
+    pep::follow_contacts(session);
     Ok(())
 }
 

@@ -13,10 +13,11 @@ use stentor_proto::{
 };
 
 use super::{lock_lists, roster};
-use crate::{error::StanzaError, session::Session, xml::Element};
+use crate::{error::StanzaError, profiles, session::Session, xml::Element};
 
 fn notify(session: &Session, kind: &str, user: &str) {
-    session.emit(Element::client("presence").with("type", kind).with("from", session.domain.user_jid(user)));
+    let presence = Element::client("presence").with("type", kind).with("from", session.domain.user_jid(user));
+    session.emit(presence.with_children(profiles::name_element(session, user).filter(|_| kind == "subscribe")));
 }
 
 /// What tells a client that the other user has changed the state.
@@ -87,6 +88,7 @@ pub(super) async fn refresh(session: &Session) -> Result<(), Refusal> {
         let changes = states.map(|(user, now)| (user, state.roster.contact(user), now)).filter(|it| it.1 != it.2);
         (changes.map(|(user, before, now)| (user.clone(), before, now)).collect::<Vec<_>>(), state.own.is_available)
     };
+    profiles::load(session, changes.iter().filter_map(|(user, _, now)| (*now == Incoming).then_some(user))).await;
     for (user, before, now) in changes {
         if let Some(kind) = notification(before, now).filter(|_| is_available) {
             notify(session, kind, &user);
@@ -97,9 +99,11 @@ pub(super) async fn refresh(session: &Session) -> Result<(), Refusal> {
 }
 
 /// Delivers the unanswered requests to a client that has become available.
-pub(super) fn deliver_requests(session: &Session) {
-    let roster = &session.contacts.lock().roster;
-    for (user, _) in roster.entries.iter().filter(|(_, entry)| entry.contact == Incoming) {
-        notify(session, "subscribe", user);
-    }
+pub(super) async fn deliver_requests(session: &Session) {
+    let users: Vec<String> = {
+        let entries = &session.contacts.lock().roster.entries;
+        entries.iter().filter(|(_, entry)| entry.contact == Incoming).map(|(user, _)| user.clone()).collect()
+    };
+    profiles::load(session, &users).await;
+    users.iter().for_each(|user| notify(session, "subscribe", user));
 }

@@ -1,18 +1,13 @@
 //! vCards (XEP-0054) as profiles: the display name and the picture. Other fields are not stored.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use stentor_proto::{
-    method::users,
-    v1::{
-        Avatar, GetProfilesRequest, GetUserAvatarRequest, Profile, Refusal, SetUserAvatarRequest, UpdateProfileRequest,
-    },
-};
+use stentor_proto::v1::{Avatar, Refusal};
 
-use super::read;
 use crate::{
     dispatch::{Iq, IqResult},
     error::{Condition, StanzaError},
     jid::Target,
+    profiles,
     session::Session,
     xml::Element,
 };
@@ -29,23 +24,9 @@ pub(super) async fn iq(session: &Session, iq: &Iq<'_>) -> IqResult {
     }
 }
 
-/// The avatar is empty unless the picture is an uploaded one.
-async fn profile(session: &Session, user: &str) -> Result<(Profile, Avatar), Refusal> {
-    let found = session
-        .call_with_retries::<users::GetProfiles>(GetProfilesRequest {
-            users: vec![user.to_owned()],
-            allow_partial: false,
-        })
-        .await?;
-    let profile = found.profiles.into_iter().find_map(|found| found.profile).unwrap_or_default();
-    if !profile.picture().starts_with("avatar:") {
-        return Ok((profile, Avatar::default()));
-    }
-    Ok((profile, read::<users::GetAvatar>(session, GetUserAvatarRequest { user: user.to_owned() }).await?))
-}
-
-async fn get(session: &Session, user: &str) -> Result<Element, Refusal> {
-    let (profile, avatar) = profile(session, user).await?;
+pub(crate) async fn get(session: &Session, user: &str) -> Result<Element, Refusal> {
+    let profile = profiles::current(session, user).await?;
+    let avatar = if profile.picture().is_empty() { Avatar::default() } else { profiles::avatar(session, user).await? };
     let field = |name: &'static str, text: &str| Element::new(name, VCARD).with_text(text);
     let mut vcard = Element::new("vCard", VCARD);
     if !profile.name().is_empty() {
@@ -60,26 +41,18 @@ async fn get(session: &Session, user: &str) -> Result<Element, Refusal> {
     Ok(vcard)
 }
 
-/// Writes only what differs, because an app may reserve the name or the picture for its backend.
 async fn set(session: &Session, vcard: &Element) -> Result<(), StanzaError> {
+    if vcard.child("CLASS", VCARD).is_some_and(|class| class.children().any(|it| it.name != "PUBLIC")) {
+        return Err(StanzaError::new(Condition::NotAcceptable, "all users of this server can read a vCard"));
+    }
     let encoded = vcard.child("PHOTO", VCARD).and_then(|photo| photo.child("BINVAL", VCARD)).map(Element::text);
     let encoded: String = encoded.unwrap_or_default().split_ascii_whitespace().collect();
     let image = STANDARD.decode(encoded).map_err(|_| StanzaError::bad_request("BINVAL is not base64"))?;
-    let (profile, avatar) = profile(session, session.user.as_str()).await?;
-    if image != avatar.image {
-        session
-            .call_with_retries::<users::SetAvatar>(SetUserAvatarRequest { user: String::new(), image: image.into() })
-            .await?;
-    }
+    let profile = profiles::current(session, session.user.as_str()).await?;
+    profiles::set_avatar(session, image).await?;
     // Both fields show the name, so the one that differs is the one that the user has edited.
     let names = ["FN", "NICKNAME"].map(|field| vcard.child(field, VCARD).map(Element::text).unwrap_or_default());
     let names: Vec<&str> = names.iter().map(|name| name.trim()).filter(|name| !name.is_empty()).collect();
     let name = names.iter().find(|name| **name != profile.name()).or(names.first()).copied().unwrap_or_default();
-    if name != profile.name() {
-        let profile = Some(Profile { name: Some(name.to_owned()), ..Profile::default() });
-        session
-            .call_with_retries::<users::UpdateProfile>(UpdateProfileRequest { user: String::new(), profile })
-            .await?;
-    }
-    Ok(())
+    Ok(profiles::set_name(session, name).await?)
 }

@@ -9,7 +9,7 @@ use stentor_proto::{
 };
 
 use super::{State, directed};
-use crate::{disco, rooms, session::Session, xml::Element};
+use crate::{disco, profiles, rooms, session::Session, xml::Element};
 
 /// No device has this resource, because an encoded id has no capital letter.
 pub(super) const RESOURCE: &str = "Stentor";
@@ -61,6 +61,31 @@ impl Selection {
 /// The last known presence of a watched user.
 pub(crate) fn presence_of(session: &Session, user: &str) -> Option<UserPresence> {
     session.contacts.lock().watch.users.get(user).map(|watched| watched.presence.clone())
+}
+
+/// The roster's users whose presence is shown.
+pub(crate) fn most_active(session: &Session) -> Vec<String> {
+    session.contacts.lock().roster.by_activity().into_iter().take(MAX_ROSTER_USERS).cloned().collect()
+}
+
+pub(crate) fn shares_presence(session: &Session, user: &str) -> bool {
+    session.contacts.lock().roster.entries.get(user).is_some_and(|entry| entry.shares_presence())
+}
+
+/// The avatar in a user's presence may have changed.
+pub(crate) fn repeat_presence(session: &Session, user: &str) {
+    if profiles::photo_element(session, user).is_some() {
+        show(session, &mut session.contacts.lock(), user, true);
+    }
+}
+
+/// The response does not tell a stranger from a user who is offline.
+pub(super) fn answer_probe(session: &Session, user: &str) {
+    let mut state = session.contacts.lock();
+    if state.watch.users.get(user).is_some_and(|watched| watched.is_shown) {
+        return show(session, &mut state, user, true);
+    }
+    session.emit(Element::client("presence").with("type", "unavailable").with("from", session.domain.user_jid(user)));
 }
 
 /// Renews the watch from the roster and `rooms::watched`, if they have changed.
@@ -117,7 +142,7 @@ fn show(session: &Session, state: &mut State, user: &str, has_changed: bool) {
     let stanza = Element::client("presence").with("from", format!("{jid}/{RESOURCE}"));
     if shows && (has_changed || !was_shown) {
         let stanza = stanza.with_children(availability(presence.state(), &presence.text));
-        session.emit(stanza.with_child(disco::user_caps()));
+        session.emit(stanza.with_child(disco::user_caps()).with_children(profiles::photo_element(session, user)));
     } else if was_shown && !shows && state.own.is_available {
         session.emit(stanza.with("type", "unavailable"));
     }

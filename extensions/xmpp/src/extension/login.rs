@@ -7,19 +7,20 @@ use prometheus_client::{
     metrics::{counter::Counter, gauge::Gauge},
     registry::Registry,
 };
-use stentor_api::Cluster;
+use stentor_api::{Cluster, Handlers};
 use stentor_gateway::extension::{Core, Slots};
 use stentor_proto::{
-    ids::DeviceId,
+    ids::{AppId, DeviceId},
     reason::Reason,
-    v1::{PresenceState, Refusal},
+    v1::{PresenceState, Refusal, Signal},
 };
 use stentor_transport::token::{Caller, password};
 use tokio::time::timeout;
 
 use crate::{
+    profiles::Photos,
     session::Environment,
-    stream::server::{Count, Gateway, Login, Pipe},
+    stream::server::{Count, Gateway, Login, Opened},
 };
 
 /// A gateway knows no keys before its first placement.
@@ -57,11 +58,11 @@ impl Metrics {
 }
 
 /// The gateway, as the XMPP server sees it.
-pub(super) struct Services(Arc<Core>, Slots, Metrics);
+pub(super) struct Services(Arc<Core>, Slots, Metrics, Photos);
 
 impl Services {
     pub(super) fn new(core: &Arc<Core>, base_url: String, metrics: Metrics) -> Self {
-        Self(core.clone(), Slots { core: core.clone(), base_url }, metrics)
+        Self(core.clone(), Slots { core: core.clone(), base_url }, metrics, Photos::default())
     }
 }
 
@@ -93,8 +94,14 @@ impl Gateway for Services {
         Box::pin(async move { Ok(verify(&self.0, login).await?.1) })
     }
 
-    fn open<'a>(&'a self, login: &'a Login) -> BoxFuture<'a, Result<Pipe, Refusal>> {
-        Box::pin(async move { Ok(self.0.open_session(verify(&self.0, login).await?.0)) })
+    fn open<'a>(&'a self, login: &'a Login) -> BoxFuture<'a, Result<Opened, Refusal>> {
+        Box::pin(async move {
+            let (caller, device) = verify(&self.0, login).await?;
+            let listed = Handlers::new(self.0.clone()).list_devices(&caller.claims, Default::default()).await.ok();
+            let own = listed.map(|listed| listed.devices.into_iter().find(|it| it.device == device.as_str()));
+            let earlier_session = own.map(|own| own.map_or(0, |it| it.session_no));
+            Ok(Opened { pipe: self.0.open_session(caller), earlier_session })
+        })
     }
 
     fn draining(&self) -> BoxFuture<'_, ()> {
@@ -133,6 +140,25 @@ impl Environment for Services {
 
     fn uploads(&self) -> Option<&Slots> {
         Some(&self.1)
+    }
+
+    fn photos(&self) -> Option<&Photos> {
+        Some(&self.3)
+    }
+
+    fn check_words(&self, app: &str, text: &str) -> Result<(), Refusal> {
+        let Some(checks) = <dyn Cluster>::content_checks(&*self.0, &AppId::from_field("app", app)?) else {
+            return Ok(());
+        };
+        let (content_type, body) = ("text/plain".into(), text.to_owned().into());
+        checks.check_signal(&Signal { content_type, body, ..Signal::default() })
+    }
+
+    fn backend_writes_names(&self, app: &str) -> bool {
+        let Ok(app) = AppId::new(app) else { return false };
+        <dyn Cluster>::app_config(&*self.0, &app).policy.as_ref().is_some_and(|policy| {
+            policy.backend_written_fields.iter().chain(&policy.backend_only_fields).any(|field| field == "@name")
+        })
     }
 
     fn appears_offline(&self, app: &str, user: &str) -> bool {

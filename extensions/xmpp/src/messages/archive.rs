@@ -43,13 +43,19 @@ pub(super) async fn iq(session: &Session, iq: &Iq<'_>) -> IqResult {
     match (&*iq.payload.name, iq.is_set) {
         ("query", true) => query(session, room, iq.payload).await.map(Some),
         ("query", false) => Ok(Some(form(room.is_some()))),
-        // Everything is archived, whatever the client prefers (XEP-0441).
+        ("prefs", true) if !archives_all(iq.payload) => Err(not_implemented("exceptions: it has every message")),
         ("prefs", _) if room.is_none() => {
             let lists = ["always", "never"].map(|name| Element::new(name, ns::MAM));
             Ok(Some(Element::new("prefs", ns::MAM).with("default", "always").with_children(lists)))
         }
         _ => Err(not_implemented("this request")),
     }
+}
+
+/// Whether preferences (XEP-0441) ask for what the archive does anyway.
+fn archives_all(prefs: &Element) -> bool {
+    let has_exceptions = prefs.child("never", ns::MAM).is_some_and(|never| never.children().next().is_some());
+    prefs.attribute("default") == Some("always") && !has_exceptions
 }
 
 fn not_implemented(what: &str) -> StanzaError {

@@ -10,15 +10,15 @@ use stentor_proto::{
 };
 
 use super::{
+    body::Body,
     chat::Chat,
     history::{self, Author, Entry},
     ids::{SenderIds, Stored, is_id_field},
-    ns,
-    render::ACTION_PREFIX,
-    send,
+    ns, own_key, send,
 };
 use crate::{
     error::{Condition, StanzaError},
+    hints,
     xml::Element,
 };
 
@@ -42,6 +42,13 @@ async fn target(chat: Chat<'_>, change: &Element, author: Author) -> Result<Entr
 pub(super) async fn apply(chat: Chat<'_>, stanza: &Element, change: &Element, text: String) -> Result<(), StanzaError> {
     let author = if change.ns == ns::REACTIONS { Author::Any } else { Author::Own };
     let target = target(chat, change, author).await?;
+    let header = &target.event.header;
+    match &*change.ns {
+        ns::RETRACT => {}
+        // The change vanishes with its message.
+        _ if header.vanishes_ms > 0 || header.vanish_after_read_ms > 0 => _ = hints::check(stanza)?,
+        _ => hints::check_lasting(stanza)?,
+    }
     let attempt = async |stored: Stored| match &*change.ns {
         ns::RETRACT => Ok(delete(chat, &target, stored.client_id).await?),
         ns::REACTIONS => react(chat, &target, change, stored.client_id).await,
@@ -64,25 +71,28 @@ pub(super) async fn moderate(chat: Chat<'_>, moderate: &Element) -> Result<(), S
 }
 
 async fn delete(chat: Chat<'_>, target: &Entry, client_id: String) -> Result<(), Refusal> {
+    let client_id = own_key(chat.session, chat.id, client_id);
     let request = DeleteRequest { conversation: chat.id.as_str().into(), seq: target.event.header.seq, client_id };
     chat.session.call_with_retries::<Delete>(request).await.map(drop)
 }
 
 async fn correct(chat: Chat<'_>, target: &Entry, stanza: &Element, text: &str, stored: Stored) -> Result<(), Refusal> {
-    let (header, mut text) = (&target.event.header, text.to_owned());
+    let (header, mut body) = (&target.event.header, Body::new(chat, stanza, text.to_owned()));
     if header.relation() == Relation::Reply {
-        text = send::without_quote(text, stanza);
+        body.remove_quote(stanza);
     }
     if !header.files.is_empty() {
-        text = send::attachment_urls(stanza).iter().fold(text, |text, url| text.replace(url, "").trim().to_owned());
+        send::attachment_urls(stanza).iter().for_each(|url| body.remove_url(url));
     }
-    if header.kind() == EventKind::Action && text.starts_with(ACTION_PREFIX) {
-        text.drain(..ACTION_PREFIX.len());
+    if header.kind() == EventKind::Action {
+        body.remove_action_prefix();
     }
+    let (text, entities) = body.into_parts(chat);
     let Stored { client_id, mut fields } = stored;
     fields.extend(header.fields.clone().into_iter().filter(|(name, _)| !is_id_field(name)));
     let (conversation, seq) = (chat.id.as_str().into(), header.seq);
-    let request = EditRequest { conversation, seq, text, client_id, fields, ..EditRequest::default() };
+    let client_id = own_key(chat.session, chat.id, client_id);
+    let request = EditRequest { conversation, seq, text, entities, client_id, fields, ..EditRequest::default() };
     chat.session.call_with_retries::<Edit>(request).await.map(drop)
 }
 
@@ -104,6 +114,7 @@ async fn react(chat: Chat<'_>, target: &Entry, reactions: &Element, mut client_i
     for (at, (reaction, remove)) in steps.into_iter().enumerate() {
         // The last event completes the set, so it is the one that a room reflects with the sender's id.
         let client_id = if at + 1 == count { std::mem::take(&mut client_id) } else { String::new() };
+        let client_id = own_key(chat.session, chat.id, client_id);
         let (conversation, seq) = (chat.id.as_str().into(), target.event.header.seq);
         let request = ReactRequest { conversation, seq, reaction, remove, client_id, ..ReactRequest::default() };
         chat.session.call_with_retries::<React>(request).await?;

@@ -89,7 +89,7 @@ pub(super) async fn step(chat: Chat<'_>, seq: u64, event: Option<&Event>) -> Res
     });
     match position {
         Some((true, given)) => {
-            if let Some(event) = event.filter(|event| seq > given && admit(chat, event)) {
+            if let Some(event) = event.filter(|event| seq > given && admit(chat, event, false)) {
                 emit(chat, std::slice::from_ref(event), false).await?;
             }
             advance(chat, seq);
@@ -104,7 +104,7 @@ pub(super) async fn step(chat: Chat<'_>, seq: u64, event: Option<&Event>) -> Res
 }
 
 /// Notes an event, and tells whether this client gets it.
-fn admit(chat: Chat<'_>, event: &Event) -> bool {
+fn admit(chat: Chat<'_>, event: &Event, is_history: bool) -> bool {
     let header = &event.header;
     if !render::is_shown(chat, event) {
         return false;
@@ -118,7 +118,11 @@ fn admit(chat: Chat<'_>, event: &Event) -> bool {
         state.recent.push(RecentMessage { conversation: chat.id.clone(), seq: header.seq, is_own, id });
         typing::has_sent(&mut state.typing, chat.id, &header.sender);
     }
-    chat.is_room() || !chat.is_from_this_device(header) || header.relation() == Relation::Call
+    if chat.is_room() || !chat.is_from_this_device(header) || header.relation() == Relation::Call {
+        return true;
+    }
+    // Only a live event is known to be of another resource: an earlier one can be of this client's last session.
+    !chat.session.messages.lock().take_own_key(&header.client_id) && !is_history
 }
 
 async fn emit(chat: Chat<'_>, events: &[Event], is_history: bool) -> Result<(), StanzaError> {
@@ -172,14 +176,15 @@ async fn catch_up(
     lead: &mut Vec<Element>,
 ) -> Result<(), StanzaError> {
     let at_least_seq = with_stream(chat, |stream| stream.head).unwrap_or_default();
-    while position < end {
+    while position < end && !chat.session.is_abandoned() {
         let page =
             history::page(chat, HistoryRequest { at_least_seq, ..history::after(position, PAGE_EVENTS) }).await?;
         let Some((_, last)) = page.range.filter(|&(_, last)| last > position) else { break };
         end = end.min(page.head.max(last));
         position = last.min(end);
         let events = page.entries.into_iter().map(|entry| entry.event);
-        let events: Vec<_> = events.filter(|event| event.header.seq <= position && admit(chat, event)).collect();
+        let events: Vec<_> =
+            events.filter(|event| event.header.seq <= position && admit(chat, event, is_history)).collect();
         if !events.is_empty() {
             lead.drain(..).for_each(|stanza| chat.session.emit(stanza));
         }
@@ -195,7 +200,7 @@ async fn catch_up(
 pub(super) async fn resume_chat(chat: Chat<'_>) -> Result<(), StanzaError> {
     let _emitting = state::lock_emitting(chat.session).await;
     let is_wanted = |stream: &Stream| stream.is_started && !stream.is_live && !stream.is_declined;
-    let is_available = || chat.session.messages.lock().is_available;
+    let is_available = || chat.session.messages.lock().is_available && !chat.session.is_abandoned();
     let waiting = with_stream(chat, |it| is_wanted(it).then_some((it.given, it.head, it.read, it.is_new))).flatten();
     let Some((mut given, head, read, is_new)) = waiting.filter(|_| !chat.is_room() && is_available()) else {
         return Ok(());
@@ -329,7 +334,7 @@ async fn limited_history(chat: Chat<'_>, limits: HistoryLimits, occupants: Vec<E
     let page = history::page(chat, last_messages(count.max(1) as u32)).await?;
     let events = page.entries.into_iter().take(count).map(|entry| entry.event);
     let is_wanted =
-        |event: &Event| event.header.shown_ms() >= limits.since_ms.unwrap_or_default() && admit(chat, event);
+        |event: &Event| event.header.shown_ms() >= limits.since_ms.unwrap_or_default() && admit(chat, event, true);
     let events: Vec<_> = events.filter(is_wanted).collect();
     let renderer = Renderer::new(chat, &events, true).await?;
     let (mut messages, mut chars) = (Vec::new(), 0);

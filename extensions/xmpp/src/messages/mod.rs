@@ -1,6 +1,8 @@
 //! Messages in direct conversations and rooms, in both directions, and the archive.
 
 mod archive;
+mod body;
+mod buttons;
 mod changes;
 mod chat;
 mod delivery;
@@ -21,7 +23,10 @@ use stentor_engine::session::client::{Output, Step};
 use stentor_proto::{Bytes, ids::ConversationId};
 
 use self::chat::Chat;
-pub(crate) use self::{send::message, state::State};
+pub(crate) use self::{
+    send::message,
+    state::{State, own_key},
+};
 use crate::{
     dispatch::{Iq, IqResult, Update},
     error::StanzaError,
@@ -81,6 +86,9 @@ pub(crate) async fn update(session: &Arc<Session>, update: &Update) -> Result<()
         }
         Output::Received { conversation, positions } => {
             Box::pin(receipts::moved(chat(conversation), positions)).await?
+        }
+        Output::Signaled { conversation, signaled } if buttons::is_answer(signaled) => {
+            Box::pin(buttons::answered(session, conversation, signaled)).await;
         }
         Output::Signaled { conversation, signaled } => typing::signaled(session, conversation, signaled),
         Output::Ended { conversation, .. } => drop(session.messages.lock().streams.remove(conversation)),

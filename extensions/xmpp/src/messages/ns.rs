@@ -11,6 +11,8 @@ pub(super) const MUC_USER: &str = "http://jabber.org/protocol/muc#user";
 pub(super) const OOB: &str = "jabber:x:oob";
 pub(super) const REACTIONS: &str = "urn:xmpp:reactions:0";
 pub(super) const RECEIPTS: &str = "urn:xmpp:receipts";
+pub(super) const REFERENCE: &str = "urn:xmpp:reference:0";
+pub(super) const RESPONSE: &str = "urn:xmpp:tmp:quick-response";
 pub(super) const REPLY: &str = "urn:xmpp:reply:0";
 pub(super) const RETRACT: &str = "urn:xmpp:message-retract:1";
 /// Of the element with which `rooms` marks a private message.

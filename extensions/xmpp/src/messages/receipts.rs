@@ -14,7 +14,7 @@ use super::{
     ids::SenderIds,
     ns,
 };
-use crate::{session::Session, xml::Element};
+use crate::{profiles, session::Session, xml::Element};
 
 /// Sent messages that wait for their receipts. The oldest is forgotten first.
 const MAX_REQUESTED: usize = 500;
@@ -119,6 +119,7 @@ pub(super) async fn moved(chat: Chat<'_>, positions: &[ReceivedPosition]) -> Res
             && let Some((seq, id)) = Box::pin(marked_message(chat, position)).await?
             && raise_marker(chat, &position.user, seq)
         {
+            profiles::load(chat.session, chat.is_room().then_some(&position.user)).await;
             emit(chat, &position.user, "displayed", ns::MARKERS, id);
         }
     }

@@ -6,6 +6,7 @@ use std::{
 };
 
 use chrono::{DateTime, SecondsFormat};
+use stentor_engine::bot::buttons::BUTTONS;
 use stentor_proto::{
     method::messages::ListReactions,
     record::Event,
@@ -14,12 +15,14 @@ use stentor_proto::{
 
 use super::{
     LANGUAGE_FIELD,
+    body::references,
+    buttons,
     chat::Chat,
     history::{self, Entry, is_message},
     ids::SenderIds,
     ns, text,
 };
-use crate::{error::StanzaError, jid, rooms, upload, xml::Element};
+use crate::{error::StanzaError, hints, jid, profiles, rooms, upload, xml::Element};
 
 pub(super) const ACTION_PREFIX: &str = "/me ";
 const ENCRYPTED_TYPE: &[u8] = b"application/vnd.stentor.encrypted";
@@ -97,9 +100,18 @@ fn body(text: impl Into<String>) -> Element {
 }
 
 impl<'a> Renderer<'a> {
-    /// Reads the messages that the events refer to. Plain messages need no read.
+    /// Reads the senders' profiles, and the messages that the events refer to.
     pub(super) async fn new(chat: Chat<'a>, events: &[Event], is_history: bool) -> Result<Self, Refusal> {
         let mut renderer = Self { chat, targets: BTreeMap::new(), is_history };
+        let users = events.iter().flat_map(|event| [&event.header.sender, &event.header.subject]);
+        let profiles = profiles::load(chat.session, users.filter(|user| chat.is_room() || !chat.is_own(user)));
+        profiles.await;
+        // The codes of buttons name the edit that has set them.
+        let with_buttons = events.iter().filter(|event| is_history && event.header.fields.contains_key(BUTTONS));
+        let with_buttons: BTreeSet<_> = with_buttons.map(|event| event.header.seq).collect();
+        if let Some(&last) = with_buttons.last() {
+            Box::pin(renderer.read_targets(with_buttons, last)).await?;
+        }
         let headers = || events.iter().map(|event| &event.header).filter(|header| header.about_seq > 0);
         if let Some(last) = headers().map(|header| header.seq).max() {
             Box::pin(renderer.read_targets(headers().map(|header| header.about_seq).collect(), last)).await?;
@@ -198,6 +210,7 @@ impl<'a> Renderer<'a> {
     ) -> Result<Option<Element>, StanzaError> {
         let (chat, sender) = (self.chat, user(&event.header.sender));
         let mut text = text::of_content(event);
+        let content_bytes = text.len();
         if is_action {
             text.insert_str(0, ACTION_PREFIX);
         }
@@ -205,10 +218,20 @@ impl<'a> Renderer<'a> {
         if chat.partner.is_some_and(|partner| !sender.is_empty() && sender != partner && !chat.is_own(&*sender)) {
             text.insert_str(0, &format!("[{sender}] "));
         }
+        let mut extras = references(chat, event, &text, text.len() - content_bytes);
         let urls = if files.is_empty() { Vec::new() } else { Box::pin(self.urls(files)).await? };
         for url in &urls {
             text.extend([if text.is_empty() { "" } else { "\n" }, url]);
         }
+        if !event.header.fields.is_empty() && profiles::is_bot(chat.session, &sender) {
+            let edited_seq =
+                self.targets.get(&event.header.seq).filter(|_| self.is_history).map_or(0, |it| it.edited_seq);
+            extras.extend(buttons::render(&event.header, event.header.seq.max(edited_seq), &mut text));
+        }
+        extras.extend(
+            profiles::name_element(chat.session, &sender).filter(|_| chat.partner.is_none_or(|it| it == sender)),
+        );
+        extras.extend(self.timer(&event.header));
         if text.is_empty() {
             return Ok(None);
         }
@@ -225,7 +248,17 @@ impl<'a> Renderer<'a> {
         {
             message.set("from", format!("{}/{}", chat.jid(), jid::encode(&user(&event.header.device))));
         }
-        Ok(Some(message.with_children(urls.into_iter().map(attachment)).with_children(reply)))
+        Ok(Some(message.with_children(urls.into_iter().map(attachment)).with_children(reply).with_children(extras)))
+    }
+
+    /// The time that a vanishing message has left (XEP-0466).
+    fn timer(&self, header: &EventHeader) -> Option<Element> {
+        let left_ms = match (header.vanish_after_read_ms, header.vanishes_ms) {
+            (0, 0) => return None,
+            (0, at_ms) => at_ms.saturating_sub(self.chat.session.environment.wall_ms()),
+            (after_read_ms, _) => after_read_ms,
+        };
+        Some(Element::new("ephemeral", hints::EPHEMERAL).with("timer", left_ms.div_ceil(1_000).max(1).to_string()))
     }
 
     async fn urls(&self, ids: Vec<String>) -> Result<Vec<String>, StanzaError> {

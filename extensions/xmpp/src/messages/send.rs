@@ -1,6 +1,6 @@
 //! Handles a client's `<message/>`: finds its conversation, and stores its body as a message.
 
-use std::{ops::Range, sync::Arc};
+use std::sync::Arc;
 
 use stentor_gateway::extension::FILES_PATH;
 use stentor_proto::{
@@ -11,18 +11,19 @@ use stentor_proto::{
 };
 
 use super::{
-    LANGUAGE_FIELD, ROOM_FIELD, changes,
+    LANGUAGE_FIELD, ROOM_FIELD,
+    body::Body,
+    buttons, changes,
     chat::Chat,
     history::{self, Author},
     ids::{SenderIds, Stored},
-    ns, receipts,
-    render::{self, ACTION_PREFIX},
-    typing,
+    ns, receipts, render, typing,
 };
 use crate::{
     contacts,
     dispatch::Pending,
     error::{Condition, StanzaError},
+    hints,
     jid::Target,
     session::Session,
     upload,
@@ -60,13 +61,18 @@ pub(crate) async fn message(
         _ if kind == Some("error") => return Ok(None),
         Target::User { user, .. } if kind != Some("groupchat") => ConversationId::direct(&session.user, user),
         Target::Room { conversation, nick: None } if kind == Some("groupchat") => joined(session, conversation)?,
-        _ if text.is_empty() => return Ok(None),
         Target::Room { .. } => return Err(StanzaError::bad_request("a message to a room needs the type `groupchat`")),
         _ => return Err(StanzaError::unsupported()),
     };
     if is_encrypted {
         let text = "this server does not carry OMEMO or OpenPGP messages; turn encryption off for this chat";
         return Err(StanzaError::new(Condition::FeatureNotImplemented, text));
+    }
+    if !has_content {
+        return Err(StanzaError::new(
+            Condition::FeatureNotImplemented,
+            "a room carries no message with only this payload",
+        ));
     }
     let chat = Chat::new(session, &conversation);
     if let Some(change) = changes::of(stanza) {
@@ -79,12 +85,20 @@ pub(crate) async fn message(
         typing::chat_state(session, &conversation, stanza);
         return Ok(None);
     }
+    let timer_ms = hints::check(stanza)?;
+    if let Some(code) = buttons::code(&text)
+        && Box::pin(buttons::press(chat, stanza, code)).await?
+    {
+        return Ok(None);
+    }
     let exists = session.messages.lock().streams.contains_key(&conversation);
     if let (Target::User { user, .. }, false) = (to, exists) {
         Box::pin(create(session, user, &conversation)).await?;
     }
-    let mut draft = Draft { text, reply_to: 0, files: Vec::new() };
-    if draft.text.contains(FILES_PATH) || stanza.children().any(|child| child.ns == ns::REPLY || child.ns == ns::OOB) {
+    let mut draft = Draft { body: Body::new(chat, stanza, text), reply_to: 0, files: Vec::new(), timer_ms };
+    if draft.body.text.contains(FILES_PATH)
+        || stanza.children().any(|child| child.ns == ns::REPLY || child.ns == ns::OOB)
+    {
         Box::pin(draft.resolve(chat, stanza)).await?;
     }
     Ok(Some(send(session, &conversation, stanza, draft)))
@@ -105,9 +119,11 @@ async fn create(session: &Session, partner: &UserId, conversation: &Conversation
 }
 
 struct Draft {
-    text: String,
+    body: Body,
     reply_to: u64,
     files: Vec<String>,
+    /// It counts from the first read. 0: none.
+    timer_ms: u64,
 }
 
 impl Draft {
@@ -118,21 +134,21 @@ impl Draft {
             let found = history::find_message(chat, id, replied_author(chat, stanza)).await?;
             if let Some(entry) = found.filter(|entry| !entry.event.header.erased) {
                 self.reply_to = entry.event.header.seq;
-                self.text = without_quote(std::mem::take(&mut self.text), stanza);
+                self.body.remove_quote(stanza);
             }
         }
         let key = stored_ids(session, stanza).client_id;
         let mut urls = attachment_urls(stanza);
-        if urls.is_empty() && !self.text.trim().contains(char::is_whitespace) {
+        if urls.is_empty() && !self.body.text.trim().contains(char::is_whitespace) {
             // Some clients send an upload's URL as the body alone.
-            urls.extend(Some(self.text.trim().to_owned()).filter(|text| text.contains(FILES_PATH)));
+            urls.extend(Some(self.body.text.trim().to_owned()).filter(|text| text.contains(FILES_PATH)));
         }
         for url in urls {
             if let Some(file) = upload::attach(session, chat.id, &url, &key).await? {
-                self.text = self.text.replace(&url, "").trim().to_owned();
+                self.body.remove_url(&url);
                 self.files.push(file);
-            } else if !self.text.contains(&url) {
-                self.text.extend([if self.text.is_empty() { "" } else { "\n" }, &url]);
+            } else if !self.body.text.contains(&url) {
+                self.body.text.extend([if self.body.text.is_empty() { "" } else { "\n" }, &url]);
             }
         }
         Ok(())
@@ -156,20 +172,6 @@ fn replied_author(chat: Chat<'_>, stanza: &Element) -> Author {
     }
 }
 
-/// Removes the quote that a reply has for clients without replies (XEP-0428). Its offsets count code points.
-pub(super) fn without_quote(text: String, stanza: &Element) -> String {
-    let is_quote = |child: &&Element| child.is("fallback", ns::FALLBACK) && child.attribute("for") == Some(ns::REPLY);
-    let range = |body: &Element| -> Option<Range<usize>> {
-        Some(body.attribute("start")?.parse().ok()?..body.attribute("end")?.parse().ok()?)
-    };
-    let Some(quote) = stanza.children().find(is_quote).and_then(|it| it.child("body", ns::FALLBACK)).and_then(range)
-    else {
-        return text;
-    };
-    let rest: String = text.chars().enumerate().filter(|(at, _)| !quote.contains(at)).map(|(_, it)| it).collect();
-    if rest.is_empty() { text } else { rest }
-}
-
 /// How a stanza's ids are stored. Only ids that are unique by their form make a resend idempotent.
 pub(super) fn stored_ids(session: &Session, stanza: &Element) -> Stored {
     let store = |ids: SenderIds<'_>| ids.store((!ids.are_unique()).then(|| salt(session)));
@@ -181,10 +183,7 @@ pub(super) fn salt(session: &Session) -> u64 {
 }
 
 fn send(session: &Arc<Session>, conversation: &ConversationId, stanza: &Element, mut draft: Draft) -> Pending {
-    let is_action = draft.text.len() > ACTION_PREFIX.len() && draft.text.starts_with(ACTION_PREFIX);
-    if is_action {
-        draft.text.drain(..ACTION_PREFIX.len());
-    }
+    let is_action = draft.body.remove_action_prefix();
     let Stored { client_id, mut fields } = stored_ids(session, stanza);
     let room = stanza.child("private", ns::ROOM).and_then(|private| private.attribute("room"));
     fields.extend(room.map(|room| (ROOM_FIELD.to_owned(), room.to_owned())));
@@ -192,8 +191,11 @@ fn send(session: &Arc<Session>, conversation: &ConversationId, stanza: &Element,
         stanza.child("body", ns::CLIENT).and_then(|body| body.attribute("xml:lang")).or(stanza.attribute("xml:lang"));
     fields.extend(language.filter(|it| render::is_language(it)).map(|it| (LANGUAGE_FIELD.to_owned(), it.to_owned())));
     let kind = if is_action { EventKind::Action } else { EventKind::Message }.into();
-    let Draft { text, reply_to, files } = draft;
-    let send = v1::Send { client_id, kind, body: text.into(), reply_to, fields, files, ..v1::Send::default() };
+    let Draft { body, reply_to, files, timer_ms } = draft;
+    let (text, entities) = body.into_parts(Chat::new(session, conversation));
+    let mut send =
+        v1::Send { client_id, kind, body: text.into(), entities, reply_to, fields, files, ..Default::default() };
+    (send.vanish_after_ms, send.vanish_from_read) = (timer_ms, timer_ms > 0);
     let ids = SenderIds::of_stanza(stanza).map(|ids| (ids.id.to_owned(), ids.origin.map(str::to_owned)));
     let wants_receipt = conversation.direct_users().is_some() && stanza.child("request", ns::RECEIPTS).is_some();
     let receipt_from = stanza.attribute("to").filter(|_| wants_receipt).map(str::to_owned);

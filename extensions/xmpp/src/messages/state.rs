@@ -11,11 +11,12 @@ use stentor_engine::limits::{DEVICE_SPARE_CONVERSATIONS, SESSION_SUBSCRIPTIONS};
 use stentor_proto::ids::ConversationId;
 use tokio::sync::{Mutex, Notify, OwnedMutexGuard};
 
-use super::{history::Author, receipts::Requested, typing::Typing};
+use super::{history::Author, ids, receipts::Requested, typing::Typing};
 use crate::session::Session;
 
 const MAX_STREAMS: usize = SESSION_SUBSCRIPTIONS + DEVICE_SPARE_CONVERSATIONS;
 const MAX_RECENT: usize = 64;
+const MAX_OWN_KEYS: usize = 4_096;
 const SENDS_TIMEOUT_MS: u64 = 5_000;
 
 #[derive(Debug, Default)]
@@ -31,6 +32,10 @@ pub(crate) struct State {
     pub(super) requested: VecDeque<Requested>,
     pub(super) typing: Typing,
     pub(super) sends_in_flight: usize,
+    /// Hashes of the client ids that this session has used in chats, until their events arrive.
+    own_keys: VecDeque<u64>,
+    /// The client has pressed a bot's button.
+    pub(super) has_pressed: bool,
     /// Notified when a stream starts and when the last send is answered.
     pub(super) changed: Arc<Notify>,
     /// Held while messages are emitted, so that live events wait for a catch-up.
@@ -72,6 +77,27 @@ impl State {
     pub(super) fn is_live(&self, conversation: &ConversationId) -> bool {
         self.streams.get(conversation).is_some_and(|stream| stream.is_live)
     }
+
+    /// Whether this session has caused the event with this client id, and not another resource of its device.
+    pub(super) fn take_own_key(&mut self, client_id: &[u8]) -> bool {
+        let key = ids::tag(&String::from_utf8_lossy(client_id));
+        let is_own = self.own_keys.iter().position(|own| *own == key).and_then(|at| self.own_keys.remove(at)).is_some();
+        self.own_keys.shrink_to(2 * self.own_keys.len());
+        is_own
+    }
+}
+
+/// Notes the client id of a new event, and makes one if it is empty.
+pub(crate) fn own_key(session: &Session, conversation: &ConversationId, client_id: String) -> String {
+    let client_id = if client_id.is_empty() { session.new_id() } else { client_id };
+    if conversation.direct_users().is_some() {
+        let keys = &mut session.messages.lock().own_keys;
+        if keys.len() >= MAX_OWN_KEYS {
+            keys.pop_front();
+        }
+        keys.push_back(ids::tag(&client_id));
+    }
+    client_id
 }
 
 /// The latest messages of the session, so that markers need no read.

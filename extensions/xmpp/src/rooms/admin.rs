@@ -15,6 +15,7 @@ use super::{
 use crate::{
     dispatch::{Iq, IqResult},
     error::{Condition, StanzaError},
+    profiles,
     session::Session,
     xml::Element,
 };
@@ -61,13 +62,17 @@ async fn list(session: &Session, id: &ConversationId, wanted: &Element) -> Resul
                     found.into_iter().map(|participant| (participant.user.clone(), participant.role())).collect()
                 }
             };
-            let matching = all.iter().filter(|(_, role)| affiliation(*role) == wanted).take(MAX_LISTED);
-            Ok(matching.map(|(user, _)| item(user, wanted).with("nick", nick::of(user))).collect())
+            let matching = all.into_iter().filter(|(_, role)| affiliation(*role) == wanted).take(MAX_LISTED);
+            let users: Vec<_> = matching.map(|(user, _)| user).collect();
+            let profiles = profiles::load(session, users.iter().filter(|user| nick::is_opaque(user)));
+            profiles.await;
+            Ok(users.iter().map(|user| item(user, wanted).with("nick", nick::assigned(session, user))).collect())
         }
         (None, Some(wanted @ ("moderator" | "participant" | "visitor"))) => with_room(session, id, |room| {
             let now_ms = session.environment.wall_ms();
             let occupants = room.members.iter().filter(|(_, it)| it.is_shown() && room.role(it, now_ms) == wanted);
-            let named = occupants.map(|(user, it)| item(user, affiliation(it.role)).with("nick", room.nick(user)));
+            let named =
+                occupants.map(|(user, it)| item(user, affiliation(it.role)).with("nick", room.nick(session, user)));
             named.map(|item| item.with("role", wanted)).collect()
         })
         .ok_or_else(|| StanzaError::new(Condition::Forbidden, "only occupants can list roles")),
@@ -88,7 +93,7 @@ async fn change(session: &Session, id: &ConversationId, item: &Element) -> Resul
             Err(StanzaError::new(Condition::Conflict, "you cannot ban yourself"))
         }
         (Some("outcast"), _) => {
-            signals::send_reason(session, id, user.as_str(), &reason, true).await;
+            signals::send_reason(session, id, user.as_str(), &reason, true).await?;
             subject.restrict(Restriction::Ban, false).await
         }
         (Some("none"), _) if user == session.user => leave(session, id).await,
@@ -148,7 +153,7 @@ impl Subject<'_> {
     }
 
     async fn remove(&self, reason: &str) -> Result<(), StanzaError> {
-        signals::send_reason(self.session, self.id, self.user.as_str(), reason, false).await;
+        signals::send_reason(self.session, self.id, self.user.as_str(), reason, false).await?;
         Ok(self.session.call::<RemoveParticipant>(self.request(Role::Unspecified)).await.map(drop)?)
     }
 

@@ -10,19 +10,19 @@ use stentor_proto::{
     v1::{self, Role},
 };
 
-use super::{MAX_ROOMS, is_room, nick, show, with_room};
+use super::{MAX_ROOMS, is_room, nick_in, refuse_password, show};
 use crate::{
     dispatch::{Iq, IqResult},
     error::{Condition, StanzaError},
     jid::Target,
-    ns,
+    ns::{self, PUBSUB_EVENT as EVENT},
+    pep, profiles,
     session::Session,
     xml::Element,
 };
 
-const NATIVE: &str = "urn:xmpp:bookmarks:1";
-const LEGACY: &str = "storage:bookmarks";
-const EVENT: &str = "http://jabber.org/protocol/pubsub#event";
+pub(crate) const NATIVE: &str = "urn:xmpp:bookmarks:1";
+pub(crate) const LEGACY: &str = "storage:bookmarks";
 /// Pages of the user's conversations that are searched for groups.
 const MAX_PAGES: usize = 20;
 /// Bookmarks of other rooms that a session keeps, and the bytes of each.
@@ -36,7 +36,7 @@ pub(super) struct State {
     known: BTreeMap<ConversationId, bool>,
     /// Published bookmarks of rooms in which the user is no participant. They end with the session.
     others: Vec<Bookmark>,
-    /// The PEP nodes that the client has read, whose changes it gets.
+    /// The PEP nodes that the client has read or follows, whose changes it gets.
     follows_native: bool,
     follows_legacy: bool,
 }
@@ -59,11 +59,10 @@ pub(super) struct Bookmark {
 
 impl Bookmark {
     fn of(session: &Session, id: ConversationId, group: &v1::Conversation, autojoin: bool) -> Self {
-        let own = session.user.as_str();
         Self {
             jid: session.domain.room_jid(id.as_str()),
             name: name(group).unwrap_or(id.as_str()).to_owned(),
-            nick: with_room(session, &id, |room| room.nick(own)).unwrap_or_else(|| nick::of(own)),
+            nick: nick_in(session, &id, session.user.as_str()),
             id: Some(id),
             autojoin,
         }
@@ -71,6 +70,7 @@ impl Bookmark {
 
     fn parse(session: &Session, jid: Option<&str>, conference: &Element) -> Result<Self, StanzaError> {
         let jid = jid.ok_or_else(|| StanzaError::bad_request("a bookmark needs the room's address"))?;
+        refuse_password(conference.child("password", &conference.ns).map(Element::text).as_deref())?;
         Ok(Self {
             id: room_of(session, jid),
             jid: jid.to_owned(),
@@ -118,6 +118,7 @@ fn is_chat(group: &v1::Conversation) -> bool {
 
 /// The user's groups and channels.
 pub(super) async fn groups(session: &Session) -> Result<Vec<Bookmark>, StanzaError> {
+    profiles::load(session, [session.user.as_str()]).await;
     let (mut groups, mut request) = (Vec::new(), v1::ListRequest::default());
     for _ in 0..MAX_PAGES {
         let page = session.call_with_retries::<conversations::List>(request.clone()).await?;
@@ -154,19 +155,31 @@ pub(super) async fn private_xml(session: &Session, iq: &Iq<'_>) -> IqResult {
     let stored = match (element.is("storage", LEGACY), iq.is_set) {
         (true, true) => return replace(session, element).await.map(|()| None),
         (true, false) => storage(&read(session).await?),
-        (false, true) => return Err(only_bookmarks()),
+        (false, true) => {
+            return Err(StanzaError::new(Condition::FeatureNotImplemented, "this server stores only bookmarks"));
+        }
         (false, false) => Element::new(element.name.clone(), element.ns.clone()),
     };
     Ok(Some(Element::new("query", ns::PRIVATE).with_child(stored)))
 }
 
-fn only_bookmarks() -> StanzaError {
-    StanzaError::new(Condition::FeatureNotImplemented, "this server stores only bookmarks")
+/// The client wants the changes of a node. Only the legacy one sends its last item; clients request the other's.
+pub(crate) async fn follow(session: &Session, node: &str) -> Result<(), StanzaError> {
+    let was_following = with_state(session, |state| {
+        let follows = if node == NATIVE { &mut state.follows_native } else { &mut state.follows_legacy };
+        std::mem::replace(follows, true)
+    });
+    if !was_following {
+        let all = read(session).await?;
+        if node == LEGACY {
+            pep::emit(session, session.user.as_str(), LEGACY, legacy_item(&all, EVENT));
+        }
+    }
+    Ok(())
 }
 
-/// The two PEP nodes of bookmarks.
-pub(super) async fn pubsub(session: &Session, iq: &Iq<'_>) -> IqResult {
-    let request = iq.payload.children().find(|child| child.attribute("node").is_some()).ok_or_else(only_bookmarks)?;
+/// A request for the items of one of the two PEP nodes.
+pub(crate) async fn pubsub(session: &Session, request: &Element, is_set: bool) -> IqResult {
     let node = request.attribute("node").unwrap_or_default();
     let item = request.child("item", ns::PUBSUB);
     let content = |name, node| {
@@ -175,7 +188,7 @@ pub(super) async fn pubsub(session: &Session, iq: &Iq<'_>) -> IqResult {
     let item_id = item.and_then(|item| item.attribute("id"));
     let response = |name| Element::new(name, ns::PUBSUB).with("node", node);
     let published = |id: &str| response("publish").with_child(Element::new("item", ns::PUBSUB).with("id", id));
-    let result = match (&*request.name, node, iq.is_set) {
+    let result = match (&*request.name, node, is_set) {
         ("items", NATIVE, false) => {
             with_state(session, |state| state.follows_native = true);
             let all = read(session).await?;
@@ -186,7 +199,6 @@ pub(super) async fn pubsub(session: &Session, iq: &Iq<'_>) -> IqResult {
             with_state(session, |state| state.follows_legacy = true);
             response("items").with_child(legacy_item(&read(session).await?, ns::PUBSUB))
         }
-        ("items", _, false) => return Err(StanzaError::new(Condition::ItemNotFound, "there is no such node")),
         ("publish", NATIVE, true) => {
             let bookmark = Bookmark::parse(session, item_id, content("conference", NATIVE)?)?;
             if let Some(stored) = store(session, bookmark).await? {
@@ -207,7 +219,7 @@ pub(super) async fn pubsub(session: &Session, iq: &Iq<'_>) -> IqResult {
             notify(session, Element::new("retract", EVENT).with("id", jid)).await;
             return Ok(None);
         }
-        _ => return Err(only_bookmarks()),
+        _ => return Err(StanzaError::new(Condition::NotAllowed, "bookmarks can be read, published and retracted")),
     };
     Ok(Some(Element::new("pubsub", ns::PUBSUB).with_child(result)))
 }
@@ -292,11 +304,7 @@ fn remember(state: &mut State, id: &ConversationId, autojoin: bool) -> Option<bo
 
 /// Emits an `<item/>` or a `<retract/>` of the native node, or the whole legacy list.
 async fn notify(session: &Session, change: Element) {
-    let emit = |node: &str, content| {
-        let items = Element::new("items", EVENT).with("node", node).with_child(content);
-        let message = Element::client("message").with("type", "headline").with("from", &session.bare_jid);
-        session.emit(message.with("id", session.new_id()).with_child(Element::new("event", EVENT).with_child(items)));
-    };
+    let emit = |node: &str, content| pep::emit(session, session.user.as_str(), node, content);
     let (native, legacy) = with_state(session, |state| (state.follows_native, state.follows_legacy));
     if native {
         emit(NATIVE, change);

@@ -2,14 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use stentor_proto::{
-    ids::ConversationId,
-    method::conversations::ListPublic,
-    reason::Reason,
-    v1::{self, ConversationKind, Role},
-};
+use stentor_proto::{ids::ConversationId, method::conversations::ListPublic, reason::Reason, v1};
 
-use super::{MAX_ROOMS, MUC, OCCUPANT_ID, bookmarks, nick, owner::is_open, show, with_room};
+use super::{MAX_ROOMS, MUC, OCCUPANT_ID, bookmarks, own_nick, owner, show};
 use crate::{
     disco,
     dispatch::{Iq, IqResult},
@@ -70,9 +65,7 @@ pub(super) fn room_items(iq: &Iq<'_>) -> IqResult {
 
 pub(super) async fn room_info(session: &Session, iq: &Iq<'_>, id: &ConversationId) -> IqResult {
     if iq.payload.attribute("node") == Some(RESERVED_NICK) {
-        let own = session.user.as_str();
-        let nick = with_room(session, id, |room| room.nick(own)).unwrap_or_else(|| nick::of(own));
-        return Ok(Some(info(&nick, []).with("node", RESERVED_NICK)));
+        return Ok(Some(info(&own_nick(session, id).await, []).with("node", RESERVED_NICK)));
     }
     refuse_node(iq)?;
     let shown = match show(session, id).await {
@@ -82,15 +75,15 @@ pub(super) async fn room_info(session: &Session, iq: &Iq<'_>, id: &ConversationI
     };
     let known = shown.clone().unwrap_or_default();
     let permissions = known.permissions.clone().unwrap_or_default();
-    let is_moderated = known.kind() == ConversationKind::Channel || permissions.send() > Role::Writer;
     let properties = [
         SELF_PING,
+        "http://jabber.org/protocol/muc#stable_id",
         "jabber:iq:register",
         "muc_persistent",
         "muc_unsecured",
         if permissions.public() { "muc_public" } else { "muc_hidden" },
         if permissions.public() { "muc_open" } else { "muc_membersonly" },
-        if is_moderated { "muc_moderated" } else { "muc_unmoderated" },
+        if owner::is_moderated(&known) { "muc_moderated" } else { "muc_unmoderated" },
         if known.conceal_subscribers { "muc_semianonymous" } else { "muc_nonanonymous" },
     ];
     let features = FEATURES.iter().chain(messages::ROOM_FEATURES).copied().chain(properties);
@@ -98,13 +91,14 @@ pub(super) async fn room_info(session: &Session, iq: &Iq<'_>, id: &ConversationI
 }
 
 fn details(shown: v1::Conversation) -> Element {
-    let (details, permissions) = (shown.details.unwrap_or_default(), shown.permissions.unwrap_or_default());
-    let flag = |name, needed| field(name, if is_open(needed) { "1" } else { "0" }).with("type", "boolean");
-    form("result", "http://jabber.org/protocol/muc#roominfo").with_children([
+    let details = shown.details.clone().unwrap_or_default();
+    let may_change_subject = shown.permissions.as_ref().is_some_and(|it| owner::is_open(it.change_details()));
+    let own = [
         field("muc#roomconfig_roomname", details.title()),
         field("muc#roominfo_description", details.description()),
         field("muc#roominfo_occupants", &shown.participants.to_string()),
-        flag("muc#roomconfig_changesubject", permissions.change_details()),
-        flag("muc#roomconfig_allowinvites", permissions.invite()),
-    ])
+        field("muc#roominfo_changesubject", if may_change_subject { "1" } else { "0" }).with("type", "boolean"),
+    ];
+    let form = form("result", "http://jabber.org/protocol/muc#roominfo");
+    form.with_children(own).with_children(owner::settings(&shown))
 }

@@ -191,8 +191,8 @@ fn added(session: &Session, room: &mut Room, user: &str, role: Role) -> FollowUp
     if room.members.len() >= MAX_COMPLETE {
         return FollowUp::ListAgain;
     }
-    if let Some(other) = room.user_with_alias(&nick::of(user)).map(str::to_owned) {
-        room.rename(session, &other, &nick::of(&other));
+    if let Some(other) = room.occupant(&nick::of(user)).map(str::to_owned) {
+        room.rename(session, &other, &nick::assigned(session, &other));
     }
     room.members.insert(user.to_owned(), Member::new(role));
     room.notify_affiliation(session, user, affiliation(role));

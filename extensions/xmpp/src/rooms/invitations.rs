@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use stentor_engine::limits::SIGNAL_BYTES;
 use stentor_proto::{
     ids::{ConversationId, UserId},
     method::{conversations, users},
@@ -10,10 +11,11 @@ use stentor_proto::{
     v1::{self, ConversationKind},
 };
 
-use super::{MUC_USER, admin, is_joined, is_room, show, text, user_of_jid};
+use super::{MUC_USER, admin, is_joined, is_room, refuse_password, show, text, user_of_jid};
 use crate::{
     error::{Condition, StanzaError},
-    jid::Target,
+    hints,
+    jid::{self, Target},
     messages,
     session::Session,
     xml::Element,
@@ -30,10 +32,16 @@ const MAX_INVITEES: usize = 100;
 const MAX_PAGES: usize = 4;
 
 /// A message to a room with `<invite/>` or `<decline/>`.
-pub(super) async fn mediated(session: &Arc<Session>, id: &ConversationId, x: &Element) -> Result<(), StanzaError> {
+pub(super) async fn mediated(
+    session: &Arc<Session>,
+    stanza: &Element,
+    id: &ConversationId,
+    x: &Element,
+) -> Result<(), StanzaError> {
     if let Some(declined) = x.child("decline", MUC_USER) {
         return decline(session, id, declined.attribute("to")).await;
     }
+    refuse_password(x.child("password", MUC_USER).map(Element::text).as_deref())?;
     let invites: Vec<_> = x.children().filter(|child| child.is("invite", MUC_USER)).collect();
     if invites.len() > MAX_INVITEES {
         return Err(StanzaError::bad_request(format!("a message can invite {MAX_INVITEES} users")));
@@ -41,15 +49,17 @@ pub(super) async fn mediated(session: &Arc<Session>, id: &ConversationId, x: &El
     for invitation in invites {
         let to = invitation.attribute("to").ok_or_else(|| StanzaError::bad_request("an invitation needs `to`"))?;
         let reason = invitation.child("reason", MUC_USER).map(Element::text).unwrap_or_default();
-        invite(session, id, &user_of_jid(session, to)?, reason.trim(), MEDIATED_FIELD).await?;
+        invite(session, stanza, id, &user_of_jid(session, to)?, reason.trim(), MEDIATED_FIELD).await?;
     }
     Ok(())
 }
 
-pub(super) async fn direct(session: &Session, user: &UserId, x: &Element) -> Result<(), StanzaError> {
+pub(super) async fn direct(session: &Session, stanza: &Element, user: &UserId, x: &Element) -> Result<(), StanzaError> {
+    refuse_password(x.attribute("password"))?;
     match session.domain.target(x.attribute("jid"), &session.user)? {
         Target::Room { conversation, .. } if is_room(&conversation) => {
-            invite(session, &conversation, user, x.attribute("reason").unwrap_or_default().trim(), DIRECT_FIELD).await
+            invite(session, stanza, &conversation, user, x.attribute("reason").unwrap_or_default().trim(), DIRECT_FIELD)
+                .await
         }
         _ => Err(StanzaError::new(Condition::ItemNotFound, "the invitation names no room")),
     }
@@ -57,11 +67,18 @@ pub(super) async fn direct(session: &Session, user: &UserId, x: &Element) -> Res
 
 async fn invite(
     session: &Session,
+    stanza: &Element,
     id: &ConversationId,
     user: &UserId,
     reason: &str,
     field: &str,
 ) -> Result<(), StanzaError> {
+    // The reason is refused before the user is added. Without one, nothing of the stanza is stored.
+    if !reason.is_empty() {
+        Reason::BodyTooLarge.at_most("reason", reason.len(), SIGNAL_BYTES, "bytes")?;
+        hints::check_lasting(stanza)?;
+        session.check_words(reason)?;
+    }
     let client_id = if reason.is_empty() { String::new() } else { format!("{WITH_MESSAGE}{}", session.new_id()) };
     let request = v1::ParticipantRequest {
         conversation: id.to_string(),
@@ -81,7 +98,8 @@ async fn invite(
     if is_participant && reason.is_empty() {
         return Ok(());
     }
-    let link = || format!("xmpp:{}?join", session.domain.room_jid(id.as_str()).replace('%', "%25"));
+    hints::check_lasting(stanza)?;
+    let link = || jid::uri(&session.domain.room_jid(id.as_str())) + "?join";
     let text = if reason.is_empty() { link() } else { reason.to_owned() };
     let send = v1::Send { text, fields: [(field.to_owned(), id.to_string())].into(), ..Default::default() };
     let sent = send_direct(session, user, send).await;

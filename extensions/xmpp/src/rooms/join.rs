@@ -10,7 +10,7 @@ use stentor_proto::{
 };
 
 use super::{
-    MAX_ROOMS, MUC, MUC_USER, events, nick, participants,
+    MAX_ROOMS, MUC, MUC_USER, events, nick, participants, refuse_password,
     room::{Departure, Listing, Member, Room, mute_end, status, status_code},
     show, signals, subject, with_room,
 };
@@ -19,6 +19,7 @@ use crate::{
     dispatch::response,
     error::{Condition, StanzaError},
     messages::{self, HistoryLimits},
+    profiles,
     session::Session,
     xml::Element,
 };
@@ -43,7 +44,7 @@ pub(super) async fn presence(
     match (stanza.attribute("type"), nick) {
         (Some("unavailable"), _) => exit(session, id, false),
         (Some("error"), _) => exit(session, id, true),
-        (Some(_), _) => {}
+        (Some(_), _) => return Err(StanzaError::bad_request("a room takes only joins, changes of status and exits")),
         (None, None) => return Err(StanzaError::new(Condition::JidMalformed, "a join needs a nickname")),
         (None, Some(nick)) if stanza.child("x", MUC).is_some() => return join(session, stanza, id, nick).await,
         (None, Some(nick)) => match with_room(session, id, |room| change(session, room, stanza, nick)) {
@@ -67,19 +68,26 @@ fn not_joined(stanza: &Element) -> Element {
 fn change(session: &Session, room: &mut Room, stanza: &Element, name: &str) -> Result<bool, StanzaError> {
     let own = session.user.as_str();
     let is_alias = room.members.get(own).is_some_and(|member| member.alias.is_some());
-    if name == room.nick(own) || name == room.requested_nick && !is_alias {
+    if name == room.nick(session, own) || (name == room.requested_nick || name == nick::of(own)) && !is_alias {
         set_status(session, room, stanza);
         room.announce(session, own, stanza.attribute("id"));
         return Ok(false);
     }
-    if !signals::can_send(session, room) || !(nick::is_alias(name) || name == nick::of(own)) {
+    let assigned = nick::assigned(session, own);
+    let is_assigned = name == assigned || name == nick::of(own);
+    if !signals::can_send(session, room) || !(is_assigned || nick::is_alias(name)) {
         return Err(StanzaError::new(Condition::NotAcceptable, "this nickname is not possible here"));
     }
-    if !room.is_free(name, own) {
-        return Err(StanzaError::new(Condition::Conflict, "another participant has this nickname"));
+    if !is_assigned {
+        // Clients know only this condition for a nickname that a room forbids.
+        let refused = |refusal| StanzaError { condition: Condition::NotAcceptable, ..StanzaError::from(refusal) };
+        nick::check_alias(session, name).map_err(refused)?;
+        if !room.is_free(session, name, own) {
+            return Err(StanzaError::new(Condition::Conflict, "another participant has this nickname"));
+        }
     }
     set_status(session, room, stanza);
-    room.rename(session, own, name);
+    room.rename(session, own, if is_assigned { &assigned } else { name });
     signals::send_nick(session, room);
     Ok(true)
 }
@@ -112,6 +120,7 @@ pub(super) fn close(session: &Session, id: &ConversationId, departure: &Departur
 }
 
 async fn join(session: &Arc<Session>, stanza: &Element, id: &ConversationId, nick: &str) -> Result<(), StanzaError> {
+    refuse_password(stanza.child("x", MUC).and_then(|x| x.child("password", MUC)).map(Element::text).as_deref())?;
     let is_full = {
         let state = session.rooms.lock();
         state.rooms.len() >= MAX_ROOMS && !state.rooms.contains_key(id)
@@ -157,7 +166,7 @@ async fn enter(
             (room.listing != Listing::Concealed && !shown.conceal_subscribers).then_some(status::NON_ANONYMOUS),
             shown.permissions.as_ref().is_some_and(|it| it.public()).then_some(status::LOGGED),
             room.created_seq.map(|_| status::CREATED),
-            (room.requested_nick != room.nick(own)).then_some(status::NICK_ASSIGNED),
+            (room.requested_nick != room.nick(session, own)).then_some(status::NICK_ASSIGNED),
         ];
         let own = room.available(session, own, &codes.into_iter().flatten().collect::<Vec<_>>());
         occupants.extend(own.map(|presence| presence.with_optional("id", stanza.attribute("id"))));
@@ -232,23 +241,30 @@ pub(super) async fn list(session: &Session, id: &ConversationId, count: usize) -
             (member.role, member.muted_until_ms) = (role, muted_until_ms);
         }
     });
-    read_presence(session, id, users, listing).await;
+    let found = read_presence(session, id, users, listing).await;
+    let online = found.iter().filter(|it| it.state() != PresenceState::Offline).map(|it| it.user.as_str());
+    let profiles = profiles::load(session, online.chain([own]));
+    profiles.await;
+    with_room(session, id, |room| events::set_presence(session, room, &found));
     Ok(())
 }
 
 /// Without presence, a room still works.
-async fn read_presence(session: &Session, id: &ConversationId, mut users: Vec<String>, listing: Listing) {
+async fn read_presence(
+    session: &Session,
+    id: &ConversationId,
+    mut users: Vec<String>,
+    listing: Listing,
+) -> Vec<v1::UserPresence> {
     if users.is_empty() {
-        return;
+        return Vec::new();
     }
     if listing != Listing::Sample {
         users.clear();
     }
     let request =
         v1::GetPresenceRequest { conversations: vec![id.to_string()], users, keep_alive: false, allow_partial: false };
-    if let Ok(found) = session.call_with_retries::<presence::Get>(request).await {
-        with_room(session, id, |room| events::set_presence(session, room, &found.users));
-    }
+    session.call_with_retries::<presence::Get>(request).await.unwrap_or_default().users
 }
 
 fn history_limits(session: &Session, stanza: &Element) -> HistoryLimits {

@@ -2,7 +2,7 @@
 //! never held during a call into `messages` or `contacts`.
 
 mod admin;
-mod bookmarks;
+pub(crate) mod bookmarks;
 mod discovery;
 mod events;
 mod invitations;
@@ -26,6 +26,7 @@ use stentor_proto::{
     v1::{self, EventKind, Relation},
 };
 
+pub(crate) use self::nick::of_name as nick_of_name;
 use self::{
     events::Change,
     room::{Listing, Room},
@@ -34,8 +35,9 @@ use crate::{
     contacts,
     dispatch::{self, Iq, IqResult, Pending, Update},
     error::{Condition, StanzaError},
+    hints,
     jid::Target,
-    messages, ns,
+    messages, ns, profiles,
     session::Session,
     xml::Element,
 };
@@ -50,11 +52,8 @@ const REGISTER: &str = "jabber:iq:register";
 /// Joined rooms of a session, and bookmarks.
 const MAX_ROOMS: usize = 500;
 
-pub(crate) const ACCOUNT_FEATURES: &[&str] = &[
-    "urn:xmpp:bookmarks:1#compat",
-    "urn:xmpp:bookmarks:1#compat-pep",
-    "http://jabber.org/protocol/pubsub#publish-options",
-];
+pub(crate) const ACCOUNT_FEATURES: &[&str] =
+    &["urn:xmpp:bookmarks:1#compat", "urn:xmpp:bookmarks:1#compat-pep", "urn:xmpp:bookmarks-conversion:0"];
 
 #[derive(Debug, Default)]
 pub(crate) struct State {
@@ -118,6 +117,14 @@ fn not_joined() -> StanzaError {
     StanzaError::new(Condition::NotAcceptable, "you have not joined this room")
 }
 
+/// A password would promise a protection that no room has.
+fn refuse_password(password: Option<&str>) -> Result<(), StanzaError> {
+    match password.unwrap_or_default().trim() {
+        "" => Ok(()),
+        _ => Err(StanzaError::new(Condition::NotAcceptable, "rooms have no passwords")),
+    }
+}
+
 /// Whether a message is about a room itself: a subject, an invitation or a private message.
 pub(crate) fn handles_message(stanza: &Element, to: &Target) -> bool {
     let has = |name| stanza.child(name, ns::CLIENT).is_some();
@@ -136,7 +143,7 @@ pub(crate) async fn message(
     to: &Target,
 ) -> Result<Option<Pending>, StanzaError> {
     if let (Target::User { user, .. }, Some(x)) = (to, stanza.child("x", invitations::DIRECT)) {
-        return invitations::direct(session, user, x).await.map(|()| None);
+        return invitations::direct(session, stanza, user, x).await.map(|()| None);
     }
     let (id, nick) = room_of(to)?;
     let is_groupchat = stanza.attribute("type") == Some("groupchat");
@@ -144,10 +151,11 @@ pub(crate) async fn message(
     match (nick, stanza.child("x", MUC_USER).filter(is_invitation)) {
         (None, _) if is_groupchat && !is_joined(session, id) => return Err(not_joined()),
         (None, _) if is_groupchat => {
+            hints::check_lasting(stanza)?;
             let description = stanza.child("subject", ns::CLIENT).map(Element::text);
             owner::update(session, id.as_str(), v1::Details { description, ..Default::default() }).await?;
         }
-        (None, Some(x)) => invitations::mediated(session, id, x).await?,
+        (None, Some(x)) => invitations::mediated(session, stanza, id, x).await?,
         (Some(nick), _) if !is_groupchat => return private_message(session, stanza, id, nick).await,
         (None, None) if stanza.child("x", ns::DATA_FORMS).is_some() => {
             return Err(StanzaError::new(Condition::FeatureNotImplemented, "ask a moderator for voice"));
@@ -191,7 +199,6 @@ pub(crate) async fn presence(session: &Arc<Session>, stanza: &Element, to: &Targ
 pub(crate) async fn iq(session: &Arc<Session>, iq: &Iq<'_>) -> IqResult {
     match (iq.to, &*iq.payload.ns, iq.is_set) {
         (Target::Account, ns::PRIVATE, _) => Box::pin(bookmarks::private_xml(session, iq)).await,
-        (Target::Account, _, _) => Box::pin(bookmarks::pubsub(session, iq)).await,
         (Target::RoomService, ns::DISCO_INFO, false) => discovery::service_info(iq),
         (Target::RoomService, ns::DISCO_ITEMS, false) => Box::pin(discovery::service_items(session, iq)).await,
         (Target::RoomService, ns::PING, false) => Ok(None),
@@ -207,12 +214,15 @@ async fn room_iq(session: &Session, iq: &Iq<'_>) -> IqResult {
         // A self-ping (XEP-0410). No event tells that a mute has run out, so this is the time to show it.
         (Some(nick), ns::PING, false) => with_room(session, id, |room| {
             room.show_all(session);
-            let is_own = nick == room.nick(own) || nick == room.requested_nick;
+            let is_own = nick == room.nick(session, own) || nick == room.requested_nick;
             if is_own { Ok(None) } else { Err(StanzaError::unsupported()) }
         })
         .ok_or_else(not_joined)?,
         (Some(_), _, _) if !is_joined(session, id) => Err(not_joined()),
-        (_, "vcard-temp", false) => Err(StanzaError::new(Condition::ItemNotFound, "there is no vCard")),
+        (_, contacts::VCARD, false) => match nick.and_then(|nick| user_of_nick(session, id, nick)) {
+            Some(user) => Ok(Some(contacts::vcard_of(session, user.as_str()).await?)),
+            None => Err(StanzaError::new(Condition::ItemNotFound, "there is no vCard")),
+        },
         (None, ns::PING, false) => Ok(None),
         (None, ns::DISCO_INFO, false) => discovery::room_info(session, iq, id).await,
         (None, ns::DISCO_ITEMS, false) => discovery::room_items(iq),
@@ -231,9 +241,40 @@ async fn registration(session: &Session, iq: &Iq<'_>, id: &ConversationId) -> Iq
     if show(session, id).await?.role() == v1::Role::Unspecified {
         return Err(StanzaError::new(Condition::NotAllowed, "join the room to become a member"));
     }
-    let username = Element::new("username", REGISTER).with_text(nick::of(session.user.as_str()));
+    let username = Element::new("username", REGISTER).with_text(own_nick(session, id).await);
     let registered = [Element::new("registered", REGISTER), username];
     Ok((!iq.is_set).then(|| Element::new("query", REGISTER).with_children(registered)))
+}
+
+/// The user's nickname in a room, which need not be joined.
+async fn own_nick(session: &Session, id: &ConversationId) -> String {
+    profiles::load(session, [session.user.as_str()]).await;
+    nick_in(session, id, session.user.as_str())
+}
+
+fn nick_in(session: &Session, id: &ConversationId, user: &str) -> String {
+    with_room(session, id, |room| room.nick(session, user)).unwrap_or_else(|| nick::assigned(session, user))
+}
+
+pub(crate) fn profile_changed(session: &Session, user: &str) {
+    session.rooms.lock().rooms.values_mut().for_each(|room| room.show_profile(session, user));
+}
+
+/// The users whom the joined rooms show.
+pub(crate) fn occupants(session: &Session) -> Vec<String> {
+    let state = session.rooms.lock();
+    let members = state.rooms.values().flat_map(|room| &room.members);
+    members.filter(|(_, member)| member.is_shown()).map(|(user, _)| user.clone()).collect()
+}
+
+async fn presence_changed(session: &Session, users: &[v1::UserPresence]) {
+    let arrived: Vec<_> = {
+        let rooms = &session.rooms.lock().rooms;
+        let online = users.iter().filter(|it| it.state() != v1::PresenceState::Offline).map(|it| &it.user);
+        online.filter(|user| rooms.values().any(|room| room.members.contains_key(*user))).collect()
+    };
+    profiles::load(session, arrived).await;
+    session.rooms.lock().rooms.values_mut().for_each(|room| events::set_presence(session, room, users));
 }
 
 pub(crate) async fn update(session: &Arc<Session>, update: &Update) -> Result<(), StanzaError> {
@@ -261,9 +302,7 @@ pub(crate) async fn update(session: &Arc<Session>, update: &Update) -> Result<()
         Output::ViewChanged { conversation, view } => {
             Box::pin(bookmarks::changed(session, conversation, bookmarks::Change::Archived(view.archived))).await;
         }
-        Output::Presence(users) => {
-            session.rooms.lock().rooms.values_mut().for_each(|room| events::set_presence(session, room, users));
-        }
+        Output::Presence(users) => Box::pin(presence_changed(session, users)).await,
         Output::Contacts(changed) => invitations_changed(session, changed.invitations_version).await,
         Output::UpToDate => session.rooms.lock().news_ms = Some(0),
         _ => {}
@@ -280,6 +319,7 @@ async fn invitations_changed(session: &Session, version: u64) {
 async fn room_event(session: &Session, id: &ConversationId, event: &record::Event, is_news: bool) {
     let header = &event.header;
     if header.kind() != EventKind::Created && is_joined(session, id) {
+        profiles::load(session, [&header.sender, &header.subject]).await;
         events::apply(session, id, Change::Event(Box::new(event.clone()))).await;
     }
     let is_own = text(&header.subject) == session.user.as_str();
@@ -332,14 +372,22 @@ pub(crate) fn occupant_jid(session: &Session, conversation: &ConversationId, use
     if user.is_empty() {
         return room_jid;
     }
-    let nick = with_room(session, conversation, |room| room.nick(user)).unwrap_or_else(|| nick::of(user));
-    format!("{room_jid}/{nick}")
+    format!("{room_jid}/{}", nick_in(session, conversation, user))
 }
 
 /// The user whom a nickname names, who need not be a participant.
 pub(crate) fn user_of_nick(session: &Session, conversation: &ConversationId, nick: &str) -> Option<UserId> {
-    let by_alias = with_room(session, conversation, |room| UserId::new(room.user_with_alias(nick)?).ok());
-    by_alias.flatten().or_else(|| nick::user(nick))
+    let occupant = with_room(session, conversation, |room| room.occupant(nick).map(str::to_owned)).flatten();
+    match occupant.or_else(|| profiles::user_of_nick(session, nick)) {
+        Some(user) => UserId::new(user).ok(),
+        None => nick::user(nick),
+    }
+}
+
+/// The same among the listed participants.
+pub(crate) fn member_of_nick(session: &Session, conversation: &ConversationId, nick: &str) -> Option<UserId> {
+    let user = user_of_nick(session, conversation, nick)?;
+    with_room(session, conversation, |room| room.members.contains_key(user.as_str()))?.then_some(user)
 }
 
 fn user_of_jid(session: &Session, jid: &str) -> Result<UserId, StanzaError> {

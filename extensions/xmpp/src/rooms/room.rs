@@ -9,7 +9,7 @@ use stentor_proto::{
 };
 
 use super::{MUC_USER, events::Change, nick, occupant_id};
-use crate::{contacts, session::Session, xml::Element};
+use crate::{contacts, profiles, session::Session, xml::Element};
 
 /// Status codes (XEP-0045, 15.6).
 pub(super) mod status {
@@ -46,6 +46,10 @@ pub(super) struct Member {
     pub(super) state: PresenceState,
     pub(super) text: String,
     pub(super) alias: Option<String>,
+    /// The assigned nickname under which the client knows the occupant. It changes only by [`Room::rename`].
+    assigned: Option<String>,
+    /// The profile has changed while the join was being answered.
+    has_new_profile: bool,
     /// Has exited the room by XMPP, and is still online.
     pub(super) has_exited: bool,
     /// The affiliation, role and state that the client has got; `None`: not an occupant.
@@ -63,6 +67,10 @@ impl Member {
 
     pub(super) fn is_shown(&self) -> bool {
         self.shown.is_some()
+    }
+
+    fn nick(&self) -> Option<&str> {
+        self.alias.as_deref().or(self.assigned.as_deref())
     }
 }
 
@@ -143,23 +151,43 @@ impl Room {
         }
     }
 
-    pub(super) fn nick(&self, user: &str) -> String {
-        self.members.get(user).and_then(|member| member.alias.clone()).unwrap_or_else(|| nick::of(user))
+    pub(super) fn nick(&self, session: &Session, user: &str) -> String {
+        let shown = self.members.get(user).and_then(Member::nick);
+        shown.map_or_else(|| nick::assigned(session, user), str::to_owned)
     }
 
-    pub(super) fn user_with_alias(&self, alias: &str) -> Option<&str> {
-        self.members.iter().find(|(_, member)| member.alias.as_deref() == Some(alias)).map(|(user, _)| user.as_str())
+    /// The occupant whom the client knows by this nickname.
+    pub(super) fn occupant(&self, nick: &str) -> Option<&str> {
+        self.members.iter().find(|(_, member)| member.nick() == Some(nick)).map(|(user, _)| user.as_str())
     }
 
-    /// Whether no other participant has this name, in any case.
-    pub(super) fn is_free(&self, name: &str, user: &str) -> bool {
+    /// Whether no other participant has this as id, alias or name, in any case.
+    pub(super) fn is_free(&self, session: &Session, name: &str, user: &str) -> bool {
         let name = name.to_lowercase();
-        let mut others = self.members.iter().filter(|(other, _)| *other != user);
-        !others.any(|(other, member)| [other].into_iter().chain(&member.alias).any(|it| it.to_lowercase() == name))
+        let is_same = |other: &String| other.to_lowercase() == name;
+        !self.members.iter().filter(|(other, _)| *other != user).any(|(other, member)| {
+            let has_name = profiles::with(session, other, |known| is_same(&known.name)) == Some(true);
+            has_name || [other].into_iter().chain(&member.alias).any(is_same)
+        })
+    }
+
+    /// Shows an occupant's new name or avatar.
+    pub(super) fn show_profile(&mut self, session: &Session, user: &str) {
+        let Some(member) = self.members.get_mut(user).filter(|member| member.is_shown()) else { return };
+        member.has_new_profile = self.backlog.is_some();
+        if member.has_new_profile {
+            return;
+        }
+        let assigned = nick::assigned(session, user);
+        if member.alias.is_none() && member.nick() != Some(&assigned) {
+            self.rename(session, user, &assigned);
+        } else {
+            self.announce(session, user, None);
+        }
     }
 
     pub(super) fn occupant_jid(&self, session: &Session, user: &str) -> String {
-        format!("{}/{}", session.domain.room_jid(self.id.as_str()), self.nick(user))
+        format!("{}/{}", session.domain.room_jid(self.id.as_str()), self.nick(session, user))
     }
 
     /// The XMPP role of a participant who is in the room.
@@ -178,7 +206,9 @@ impl Room {
             return self.hide(session, user, &Departure::default());
         }
         let role = self.role(member, session.environment.wall_ms());
-        if member.shown != Some((affiliation(member.role), role, member.state)) {
+        if member.has_new_profile && member.is_shown() {
+            self.show_profile(session, user);
+        } else if member.shown != Some((affiliation(member.role), role, member.state)) {
             self.announce(session, user, None);
         }
     }
@@ -202,8 +232,11 @@ impl Room {
         let (affiliation, role) = (affiliation(member.role), self.role(member, session.environment.wall_ms()));
         let presence = self
             .presence(session, user, item(session, user, affiliation, role), codes, None)
-            .with_children(contacts::availability(member.state, &member.text));
+            .with_children(contacts::availability(member.state, &member.text))
+            .with_children(profiles::name_element(session, user))
+            .with_children(profiles::photo_element(session, user));
         let member = self.members.get_mut(user)?;
+        member.assigned.get_or_insert_with(|| nick::assigned(session, user));
         member.shown = Some((affiliation, role, member.state));
         Some(presence)
     }
@@ -213,23 +246,26 @@ impl Room {
         let Some(member) = self.members.get(user).filter(|member| member.is_shown()) else { return };
         let Departure { code, actor, reason, .. } = *departure;
         let item = item(session, user, departure.affiliation.unwrap_or(affiliation(member.role)), "none")
-            .with_children((!actor.is_empty()).then(|| Element::new("actor", MUC_USER).with("nick", self.nick(actor))))
+            .with_children(
+                (!actor.is_empty()).then(|| Element::new("actor", MUC_USER).with("nick", self.nick(session, actor))),
+            )
             .with_children((!reason.is_empty()).then(|| Element::new("reason", MUC_USER).with_text(reason)));
         let destroy = departure.is_destroyed.then(|| Element::new("destroy", MUC_USER));
         session.emit(self.presence(session, user, item, code.as_slice(), destroy).with("type", "unavailable"));
         if let Some(member) = self.members.get_mut(user) {
-            (member.shown, member.alias) = (None, None);
+            (member.shown, member.alias, member.assigned) = (None, None, None);
         }
     }
 
     /// Gives an occupant an alias, or the assigned nickname again (XEP-0045, 7.6).
     pub(super) fn rename(&mut self, session: &Session, user: &str, name: &str) {
-        let Some(member) = self.members.get(user).filter(|_| self.nick(user) != name) else { return };
+        let Some(member) = self.members.get(user).filter(|_| self.nick(session, user) != name) else { return };
         let Some((affiliation, role, _)) = member.shown else { return };
         let item = item(session, user, affiliation, role).with("nick", name);
         session.emit(self.presence(session, user, item, &[status::NICK_CHANGED], None).with("type", "unavailable"));
         if let Some(member) = self.members.get_mut(user) {
-            member.alias = (name != nick::of(user)).then(|| name.to_owned());
+            let assigned = nick::assigned(session, user);
+            (member.alias, member.assigned) = ((name != assigned).then(|| name.to_owned()), Some(assigned));
         }
         self.announce(session, user, None);
     }
@@ -252,7 +288,7 @@ impl Room {
 
     /// Emits the new affiliation of a participant who is not an occupant, for the client's list of members.
     pub(super) fn notify_affiliation(&self, session: &Session, user: &str, affiliation: &str) {
-        self.notify(session, "normal", item(session, user, affiliation, "none").with("nick", nick::of(user)));
+        self.notify(session, "normal", item(session, user, affiliation, "none").with("nick", self.nick(session, user)));
     }
 }
 

@@ -36,9 +36,11 @@ fn send(session: &Session, room: &Room, body: &Value) {
     }
 }
 
-/// Says that the user is in the room, and under which name.
+/// Says that the user is in the room, and under which alias. The id's nickname stands for the assigned one.
 pub(super) fn send_nick(session: &Session, room: &Room) {
-    send(session, room, &json!({ "nick": room.nick(session.user.as_str()) }));
+    let own = session.user.as_str();
+    let alias = room.members.get(own).and_then(|member| member.alias.clone());
+    send(session, room, &json!({ "nick": alias.unwrap_or_else(|| nick::of(own)) }));
 }
 
 pub(super) fn send_exit(session: &Session, room: &Room, is_error: bool) {
@@ -46,20 +48,28 @@ pub(super) fn send_exit(session: &Session, room: &Room, is_error: bool) {
 }
 
 /// Sends the reason ahead of a removal. Only the removed user learns it for a ban, and in a channel.
-pub(super) async fn send_reason(session: &Session, id: &ConversationId, user: &str, reason: &str, is_ban: bool) {
+pub(super) async fn send_reason(
+    session: &Session,
+    id: &ConversationId,
+    user: &str,
+    reason: &str,
+    is_ban: bool,
+) -> Result<(), v1::Refusal> {
     let reason: String = reason.chars().take(MAX_REASON_CHARS).collect();
+    session.check_words(&reason)?;
     let is_channel = with_room(session, id, |room| {
         events::expect_removal(room, session.user.as_str(), user).reason.clone_from(&reason);
         room.is_channel
     });
     if reason.is_empty() {
-        return;
+        return Ok(());
     }
     let to_user = if is_ban || is_channel != Some(false) { user.to_owned() } else { String::new() };
     let signal = v1::Signal { to_user, ..signal(id, &json!({ "remove": user, "reason": reason })) };
     if session.call::<messages::Signal>(signal).await.is_ok() {
         session.environment.sleep(HEAD_START_MS).await;
     }
+    Ok(())
 }
 
 /// Any participant can send any signal. One changes only its sender, or a removal that the sender then makes.
@@ -72,7 +82,7 @@ pub(super) fn receive(session: &Session, room: &mut Room, signaled: &v1::Signale
             events::expect_removal(room, sender, user).reason = reason.chars().take(MAX_REASON_CHARS).collect();
         }
     } else if sender == session.user.as_str() {
-        if body["exit"].is_string() && signaled.device != session.device_id {
+        if body["exit"].is_string() {
             send_nick(session, room);
         }
     } else if let Some(exit) = body["exit"].as_str() {
@@ -81,8 +91,10 @@ pub(super) fn receive(session: &Session, room: &mut Room, signaled: &v1::Signale
         room.hide(session, sender, &Departure { code, ..Departure::default() });
     } else if let Some(name) = body["nick"].as_str() {
         events::spoke(session, room, sender);
-        let is_alias = room.listing == Listing::Complete && nick::is_alias(name) && room.is_free(name, sender);
-        if is_alias || name == nick::of(sender) {
+        let is_alias = room.listing == Listing::Complete && nick::is_alias(name) && room.is_free(session, name, sender);
+        if name == nick::of(sender) {
+            room.rename(session, sender, &nick::assigned(session, sender));
+        } else if is_alias && nick::check_alias(session, name).is_ok() {
             room.rename(session, sender, name);
         }
     }

@@ -1,5 +1,5 @@
 //! What the client has confirmed of the stanzas that it was sent: by `<a/>` with stream management (XEP-0198), otherwise by
-//! answering a ping. A delivered cursor is released only when every stanza before it is confirmed.
+//! answering a ping. A delivered cursor is released only when every message before it is confirmed.
 
 use std::collections::{HashSet, VecDeque};
 
@@ -21,12 +21,14 @@ const MIN_COMPACTED: usize = 1_024;
 pub(super) struct Acks {
     sent: u64,
     confirmed: u64,
+    /// The value of `sent` after the last message. A new session repeats presence and the roster without a cursor.
+    last_message: u64,
     /// The value of `sent` when stream management was enabled.
     base: u64,
     /// The latest unconfirmed stanzas.
     kept: VecDeque<Box<str>>,
     kept_bytes: usize,
-    /// Each with the number of stanzas before it.
+    /// Each with the number of stanzas that it waits for.
     cursors: VecDeque<(u64, ConversationId, Seq)>,
     compact_at: usize,
 }
@@ -51,8 +53,11 @@ impl Acks {
     }
 
     /// Counts a stanza. A resumable session passes the text of each.
-    pub(super) fn push(&mut self, text: Option<Box<str>>) {
+    pub(super) fn push(&mut self, text: Option<Box<str>>, is_message: bool) {
         self.sent += 1;
+        if is_message {
+            self.last_message = self.sent;
+        }
         self.kept_bytes += text.as_ref().map_or(0, |text| text.len());
         self.kept.extend(text);
         while self.kept_bytes > MAX_KEPT_BYTES {
@@ -64,9 +69,9 @@ impl Acks {
         self.kept_bytes -= self.kept.pop_front().map_or(0, |text| text.len());
     }
 
-    /// Queues a cursor behind the stanzas so far.
+    /// Queues a cursor behind the messages so far.
     pub(super) fn push_cursor(&mut self, conversation: ConversationId, seq: Seq) {
-        self.cursors.push_back((self.sent, conversation, seq));
+        self.cursors.push_back((self.last_message, conversation, seq));
         if self.cursors.len() >= self.compact_at.max(MIN_COMPACTED) {
             let mut seen = HashSet::new();
             let latest = self.cursors.drain(..).rev().filter(|(_, conversation, _)| seen.insert(conversation.clone()));
@@ -136,7 +141,7 @@ mod tests {
     fn the_count_wraps() {
         let start = u64::from(u32::MAX) - 1;
         let mut acks = Acks { sent: start, confirmed: start, ..Acks::default() };
-        ["a", "b", "c", "d"].into_iter().for_each(|text| acks.push(Some(text.into())));
+        ["a", "b", "c", "d"].into_iter().for_each(|text| acks.push(Some(text.into()), true));
         assert_eq!(acks.acknowledge(1), Ok(true));
         assert_eq!(acks.unconfirmed().unwrap().collect::<Vec<_>>(), ["d"]);
         assert_eq!(acks.acknowledge(u32::MAX), Ok(false));
@@ -146,7 +151,7 @@ mod tests {
     #[test]
     fn stanzas_from_before_stream_management_hold_their_cursors_until_the_first_ack() {
         let mut acks = Acks::default();
-        acks.push(None);
+        acks.push(None, true);
         acks.enable();
         acks.push_cursor(conversation(1), Seq(1));
         assert_eq!(acks.released(), None);
@@ -158,7 +163,7 @@ mod tests {
     fn a_client_that_never_acknowledges_costs_bounded_memory() {
         let mut acks = Acks::default();
         for number in 1..=20_000 {
-            acks.push(Some("x".repeat(200).into()));
+            acks.push(Some("x".repeat(200).into()), true);
             acks.push_cursor(conversation(number % 10), Seq(number));
             assert!(acks.kept_bytes <= MAX_KEPT_BYTES && acks.cursors.len() <= MIN_COMPACTED);
         }
@@ -177,7 +182,7 @@ mod tests {
             let (mut acks, mut handled, mut cursors) = (Acks::default(), 0, [0; 3]);
             for (more_sent, more_handled) in steps.into_iter().chain([(3, u64::MAX)]) {
                 for number in acks.sent + 1..=acks.sent + more_sent {
-                    acks.push(Some(number.to_string().into()));
+                    acks.push(Some(number.to_string().into()), true);
                     acks.push_cursor(conversation(number % 3), Seq(number));
                 }
                 handled += more_handled.min(acks.sent - handled);

@@ -4,6 +4,7 @@
 //! whenever the socket keeps up, and output never waits for anything that the client sends.
 
 mod elements;
+mod ending;
 
 use std::{
     collections::VecDeque,
@@ -13,12 +14,12 @@ use std::{
     task::{Context, Poll},
 };
 
-use bytes::BytesMut;
 use futures_util::{FutureExt, future::BoxFuture};
 use stentor_engine::session::client::Output;
 use stentor_proto::{reason::Reason, v1::Refusal};
-use tokio::sync::oneshot;
+use tokio::{sync::oneshot, task::coop};
 
+use self::ending::{DRAIN_TIMEOUT_MS, Ending};
 use super::{
     SM, Stream,
     acks::{Acks, MAX_KEPT_BYTES},
@@ -26,6 +27,7 @@ use super::{
     failed,
     inbound::Inbound,
     link::Link,
+    resources::{Phase, Resource},
     server::{Claim, Count, Credential, Server},
     tasks::Tasks,
 };
@@ -50,9 +52,6 @@ const PROBE_INTERVAL_MS: u64 = 100;
 const KEEPALIVE_MS: u64 = 120_000;
 const WEBSOCKET_KEEPALIVE_MS: u64 = 45_000;
 const KEEPALIVE_TIMEOUT_MS: u64 = 60_000;
-/// How long an ending session may take for the stanzas that it has read, and then for its cursors.
-const FINISH_TIMEOUT_MS: u64 = 5_000;
-const CLOSE_TIMEOUT_MS: u64 = 2_000;
 /// The id of a ping is this, followed by the number of stanzas before it.
 const PING_PREFIX: &str = "stentor-ack-";
 
@@ -76,13 +75,6 @@ impl From<Refusal> for Exit {
     }
 }
 
-/// A session that reads no more. It finishes its stanzas, then tells the contacts, each until a deadline.
-struct Ending {
-    end: End,
-    deadline_ms: u64,
-    farewell: Option<BoxFuture<'static, ()>>,
-}
-
 #[derive(Default)]
 struct Times {
     heard_ms: u64,
@@ -93,6 +85,8 @@ struct Times {
     is_probing: bool,
     /// The client counts as gone if it stays silent until then.
     timeout_ms: Option<u64>,
+    /// A write has failed, and the rest of the input is read until then.
+    drained_ms: Option<u64>,
 }
 
 pub(super) struct Driver {
@@ -110,7 +104,10 @@ pub(super) struct Driver {
     /// It outlives `resumption`.
     resumption_id: Option<u128>,
     credential: Credential,
+    resource: Resource,
     ending: Option<Box<Ending>>,
+    /// Closes the stream of a session that has not finished in time.
+    closing: Option<BoxFuture<'static, ()>>,
     times: Times,
     timer: Option<(u64, BoxFuture<'static, ()>)>,
 }
@@ -138,7 +135,13 @@ impl Drop for Resumption {
 }
 
 impl Driver {
-    pub(super) fn new(server: Arc<Server>, session: Session, link: Link, credential: Credential) -> Box<Self> {
+    pub(super) fn new(
+        server: Arc<Server>,
+        session: Session,
+        link: Link,
+        credential: Credential,
+        resource: Resource,
+    ) -> Box<Self> {
         let session = Arc::new(session);
         Box::new(Self {
             server,
@@ -153,7 +156,9 @@ impl Driver {
             resumption: None,
             resumption_id: None,
             credential,
+            resource,
             ending: None,
+            closing: None,
             times: Times::default(),
             timer: None,
         })
@@ -161,6 +166,7 @@ impl Driver {
 
     pub(super) fn attach(&mut self, stream: Box<Stream>) {
         self.state = State::Attached(stream);
+        self.resource.set_phase(Phase::Connected);
         self.times = Times { heard_ms: self.server.environment.now_ms(), ..Times::default() };
     }
 
@@ -193,31 +199,6 @@ impl Driver {
         self.close(end).await;
     }
 
-    /// Stores the cursors before it closes the stream, so that the client's next session starts from them.
-    pub(super) fn close(mut self: Box<Self>, end: End) -> BoxFuture<'static, ()> {
-        self.resumption = None;
-        if let Some(id) = self.resumption_id.filter(|_| end != End::Closed) {
-            self.server.note_ended((id, self.credential), self.inbound.handled_count());
-        }
-        self.move_cursors();
-        self.send_outgoing();
-        if self.is_managed {
-            self.acknowledge();
-        }
-        let mut last_frames = BytesMut::new();
-        let mut device = self.session.device.lock();
-        device.write_frames(self.server.environment.now_ms(), &mut last_frames, MAX_UNFLUSHED_BYTES);
-        device.write_last_words(&mut last_frames);
-        drop(device);
-        let Self { server, link, state, .. } = *self;
-        Box::pin(async move {
-            server.timeout(CLOSE_TIMEOUT_MS, link.close(last_frames.freeze())).await;
-            if let State::Attached(stream) = state {
-                stream.close(&server, end).await;
-            }
-        })
-    }
-
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<Exit> {
         for _ in 0..ROUNDS {
             let now_ms = self.server.environment.now_ms();
@@ -239,6 +220,13 @@ impl Driver {
     /// Gives each part a turn. True if another round may find more to do.
     fn round(&mut self, context: &mut Context<'_>, now_ms: u64) -> Result<bool, Exit> {
         self.poll_claim(context);
+        if self.resource.poll_replaced(context) {
+            self.dismiss(Reason::SessionSuperseded.refusal().into(), now_ms);
+        }
+        if mem::take(&mut self.link.must_leave) {
+            self.dismiss(Reason::Draining.refusal().into(), now_ms);
+        }
+        self.closing.take_if(|closing| closing.poll_unpin(context).is_ready());
         let mut has_progressed = self.read_frames(context, now_ms)?;
         has_progressed |= self.inbound.poll(context, &self.session);
         has_progressed |= self.take_outgoing();
@@ -247,9 +235,6 @@ impl Driver {
         has_progressed |= self.tasks.poll(context);
         has_progressed |= self.take_outgoing();
         self.move_cursors();
-        if mem::take(&mut self.link.must_leave) {
-            self.end(Reason::Draining.refusal().into(), now_ms);
-        }
         if let Some(exit) = self.exit(context, now_ms) {
             return Err(exit);
         }
@@ -259,44 +244,6 @@ impl Driver {
             has_progressed |= self.link.sort_outputs(&mut device)?;
         }
         Ok(self.write_stream(context, now_ms) || has_progressed)
-    }
-
-    fn exit(&mut self, context: &mut Context<'_>, now_ms: u64) -> Option<Exit> {
-        let is_idle = self.inbound.is_idle();
-        match &self.state {
-            State::Claimed(claim) if claim.is_closed() => self.finish(End::Lost, now_ms),
-            State::Claimed(_) if is_idle && self.ending.is_none() => return Some(Exit::HandOver),
-            State::Detached(until_ms) if *until_ms <= now_ms => self.finish(End::Lost, now_ms),
-            _ => {}
-        }
-        let ending = self.ending.as_mut()?;
-        if ending.farewell.is_none() && (is_idle || ending.deadline_ms <= now_ms) {
-            if !is_idle && ending.end == End::Closed {
-                ending.end = StreamCondition::ResourceConstraint.with("the last stanzas may not be stored").into();
-            }
-            let session = self.session.clone();
-            ending.farewell = Some(Box::pin(async move { contacts::end(&session).await }));
-            ending.deadline_ms = now_ms + CLOSE_TIMEOUT_MS;
-        }
-        let is_done = ending.farewell.as_mut()?.poll_unpin(context).is_ready() || ending.deadline_ms <= now_ms;
-        self.ending.take_if(|_| is_done).map(|ending| Exit::End(ending.end))
-    }
-
-    /// Ends the stream, and the session too unless it can be resumed.
-    fn end(&mut self, end: End, now_ms: u64) {
-        if end == End::Lost {
-            self.state = State::Detached(now_ms + self.server.settings.resume_timeout_ms);
-            if self.resumption.is_some() {
-                return contacts::set_inactive(&self.session, true);
-            }
-        }
-        self.finish(end, now_ms);
-    }
-
-    fn finish(&mut self, end: End, now_ms: u64) {
-        self.resumption = None;
-        self.ending
-            .get_or_insert_with(|| Box::new(Ending { end, deadline_ms: now_ms + FINISH_TIMEOUT_MS, farewell: None }));
     }
 
     fn poll_claim(&mut self, context: &mut Context<'_>) {
@@ -327,14 +274,21 @@ impl Driver {
 
     fn read_stream(&mut self, context: &mut Context<'_>, now_ms: u64) -> bool {
         for count in 0..BURST {
-            let has_room = self.keeps_up() && self.inbound.has_room() && self.ending.is_none();
+            let has_room =
+                self.keeps_up() && self.inbound.has_room() && self.ending.as_ref().is_none_or(|it| it.is_reading);
             let State::Attached(stream) = &mut self.state else { return count > 0 };
             let event = if has_room { stream.poll_event(context) } else { Poll::Pending };
             // A client that is not read is not silent.
             if mem::take(&mut stream.has_heard) || !has_room {
                 (self.times.heard_ms, self.times.timeout_ms) = (now_ms, None);
             }
-            let Poll::Ready(event) = event else { return count > 0 };
+            let Poll::Ready(event) = event else {
+                // Without a budget, tokio lets every read wait.
+                if let Some(ending) = self.ending.as_mut().filter(|_| has_room && coop::has_budget_remaining()) {
+                    ending.is_reading = false;
+                }
+                return count > 0;
+            };
             if let Err(end) = event.and_then(super::element_of).and_then(|it| self.element(context, it)) {
                 self.end(end, now_ms);
             }
@@ -357,7 +311,9 @@ impl Driver {
             self.session.device.lock().consumed(*credit_bytes);
             self.update = None;
             if let Err(error) = result {
-                self.end(StreamCondition::InternalServerError.with(error.text).into(), now_ms);
+                // The update is lost, so no cursor may pass it.
+                self.session.abandon();
+                self.dismiss(StreamCondition::InternalServerError.with(error.text).into(), now_ms);
             }
             self.take_outgoing();
         }
@@ -408,7 +364,7 @@ impl Driver {
             State::Attached(stream) => stream.write(write),
             _ => write(&mut String::new()),
         }
-        self.acks.push(kept);
+        self.acks.push(kept, stanza.name == "message");
     }
 
     /// Sends an element that is not a stanza.
@@ -433,6 +389,10 @@ impl Driver {
             self.end(if self.resumption.is_some() { End::Lost } else { silent.into() }, now_ms);
             return true;
         }
+        if self.times.drained_ms.take_if(|at| *at <= now_ms).is_some() && matches!(self.state, State::Attached(_)) {
+            self.end(End::Lost, now_ms);
+            return true;
+        }
         if self.keepalive_ms().is_some_and(|at| at <= now_ms) {
             self.times.timeout_ms = Some(now_ms + KEEPALIVE_TIMEOUT_MS);
             self.probe(now_ms);
@@ -441,9 +401,11 @@ impl Driver {
         }
         let kept_up = self.keeps_up();
         let State::Attached(stream) = &mut self.state else { return false };
-        if let Poll::Ready(Err(end)) = stream.poll_flush(context) {
-            self.end(end, now_ms);
-            return true;
+        if stream.poll_flush(context).is_ready() && stream.is_gone {
+            self.times.drained_ms.get_or_insert(now_ms + DRAIN_TIMEOUT_MS);
+            if self.resumption.is_none() {
+                self.session.abandon();
+            }
         }
         !kept_up && self.keeps_up()
     }
@@ -459,7 +421,10 @@ impl Driver {
         let ping =
             Element::client("iq").with("type", "get").with("id", format!("{PING_PREFIX}{}", self.times.probed_count));
         let ping = ping.with("from", &self.session.domain.name).with("to", &self.session.full_jid);
-        self.send_stanza(&ping.with_child(Element::new("ping", ns::PING)));
+        // Debian 12's go-sendxmpp crashes at a ping, and answers a query.
+        let is_sendxmpp = self.resource.requested.starts_with("go-sendxmpp");
+        let (name, ns) = if is_sendxmpp { ("query", ns::DISCO_INFO) } else { ("ping", ns::PING) };
+        self.send_stanza(&ping.with_child(Element::new(name, ns)));
     }
 
     fn open_stream(&self) -> Option<&Stream> {
@@ -481,12 +446,13 @@ impl Driver {
     fn poll_timer(&mut self, context: &mut Context<'_>, now_ms: u64) -> Poll<()> {
         // What is due in the device session cannot be written to a full pipe, which wakes this task when it has room.
         let device = self.session.device.lock().deadline().filter(|_| !self.link.is_blocked());
-        let (ending, timeout) = (self.ending.as_ref().map(|ending| ending.deadline_ms), self.times.timeout_ms);
+        let (ending, timeout) = (self.ending.as_deref().map(Ending::due_ms), self.times.timeout_ms);
         let state = match self.state {
             State::Detached(until_ms) => Some(until_ms).filter(|_| ending.is_none()),
             _ => None,
         };
-        let deadlines = [device, ending, timeout, state, self.keepalive_ms(), self.confirmation_ms()];
+        let deadlines =
+            [device, ending, timeout, self.times.drained_ms, state, self.keepalive_ms(), self.confirmation_ms()];
         let deadline = deadlines.into_iter().flatten().fold(now_ms + KEEPALIVE_MS, u64::min);
         let mut timer = self
             .timer

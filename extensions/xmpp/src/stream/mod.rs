@@ -7,6 +7,7 @@ pub(crate) mod error;
 mod inbound;
 mod link;
 mod negotiation;
+mod resources;
 mod sasl;
 pub(crate) mod server;
 mod tasks;
@@ -47,6 +48,8 @@ struct Stream {
     /// Whether bytes have come since the flag was last taken.
     has_heard: bool,
     has_sent_header: bool,
+    /// A write has failed. Output is discarded from then on, and the input that has arrived is still read.
+    is_gone: bool,
     /// Output that follows `chunks`. Over TCP, elements collect here for one write.
     text: String,
     chunks: VecDeque<Bytes>,
@@ -62,6 +65,7 @@ impl Stream {
             input: Bytes::new(),
             has_heard: false,
             has_sent_header: false,
+            is_gone: false,
             text: String::new(),
             chunks: VecDeque::new(),
             unflushed_bytes: 0,
@@ -99,7 +103,7 @@ impl Stream {
 
     /// Writes all output, and then waits for the client.
     async fn next(&mut self) -> Result<Event, End> {
-        self.flush().await?;
+        self.flush().await;
         poll_fn(|context| self.poll_event(context)).await
     }
 
@@ -158,21 +162,21 @@ impl Stream {
         }
     }
 
-    fn poll_flush(&mut self, context: &mut Context<'_>) -> Poll<Result<(), End>> {
+    fn poll_flush(&mut self, context: &mut Context<'_>) -> Poll<()> {
         if self.unflushed_bytes > 0 {
             self.end_chunk();
-            ready!(self.socket.poll_write(context, &mut self.chunks)).map_err(|_| End::Lost)?;
+            self.is_gone = self.is_gone || ready!(self.socket.poll_write(context, &mut self.chunks)).is_err();
             (self.chunks, self.unflushed_bytes) = (VecDeque::new(), 0);
         }
-        Poll::Ready(Ok(()))
+        Poll::Ready(())
     }
 
-    async fn flush(&mut self) -> Result<(), End> {
+    async fn flush(&mut self) {
         poll_fn(|context| self.poll_flush(context)).await
     }
 
     async fn close(mut self: Box<Self>, server: &Server, end: End) {
-        if end == End::Lost {
+        if end == End::Lost || self.is_gone {
             return;
         }
         if !self.has_sent_header {

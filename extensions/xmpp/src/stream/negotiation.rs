@@ -11,13 +11,15 @@ use super::{
     error::{End, StreamCondition},
     failed, handled_count,
     link::Link,
+    resources::Resource,
     sasl::{self, SASL},
-    server::{Login, Server},
+    server::{Login, Opened, Server},
 };
 use crate::{
     disco, dispatch,
+    error::StanzaError,
     jid::Domain,
-    ns,
+    ns, pep,
     session::Session,
     xml::{
         Element,
@@ -29,6 +31,8 @@ const TLS: &str = "urn:ietf:params:xml:ns:xmpp-tls";
 const BIND: &str = "urn:ietf:params:xml:ns:xmpp-bind";
 const LIMITS: &str = "urn:xmpp:stream-limits:0";
 
+/// RFC 7622, 3.4.
+const MAX_RESOURCE_BYTES: usize = 1_023;
 /// From the connection's start to its session.
 const TIMEOUT_MS: u64 = 30_000;
 /// How long a resumption waits for the stanzas that the old connection has left unfinished.
@@ -63,7 +67,8 @@ async fn negotiate(server: &Arc<Server>, stream: &mut Stream) -> Result<Box<Driv
     let served = open(server, stream, &server.settings.domains).await?;
     let (domain, app) = served;
     stream.send_prefixed("features", [sasl::mechanisms()]);
-    let login = sasl::authenticate(server, stream, (domain, app)).await?;
+    let (login, device) = sasl::authenticate(server, stream, (domain, app)).await?;
+    let device = (app.clone(), login.user.clone(), device);
     stream.socket.signed_in();
     stream.restart(Limits::after_login(server.settings.max_stanza_bytes));
     open(server, stream, std::slice::from_ref(served)).await?;
@@ -78,9 +83,17 @@ async fn negotiate(server: &Arc<Server>, stream: &mut Stream) -> Result<Box<Driv
             stream.send(&failed("unexpected-request"));
         } else if element.is("iq", ns::CLIENT)
             && element.attribute("type") == Some("set")
-            && element.child("bind", BIND).is_some()
+            && let Some(request) = element.child("bind", BIND)
         {
-            return bind(server, stream, (domain, &login), &element).await;
+            let requested = request.child("resource", BIND).map(Element::text).unwrap_or_default();
+            let resource = match requested.len() {
+                0..=MAX_RESOURCE_BYTES => Resource::bind(server, &device, &requested).await,
+                _ => Err(StanzaError::bad_request(format!("a resource has at most {MAX_RESOURCE_BYTES} bytes"))),
+            };
+            match resource {
+                Ok(resource) => return bind(server, stream, (domain, &login, resource), &element).await,
+                Err(error) => stream.send(&dispatch::response(&element, "error").with_child(error.element())),
+            }
         } else if element.ns != CSI {
             return Err(StreamCondition::NotAuthorized.with("bind a resource first").into());
         }
@@ -122,7 +135,7 @@ async fn start_tls(stream: &mut Stream) -> Result<(), End> {
         return Err(End::Closed);
     }
     stream.send(&Element::new("proceed", TLS));
-    stream.flush().await?;
+    stream.flush().await;
     stream.restart(Limits::BEFORE_LOGIN);
     stream.socket.start_tls().await.map_err(|_| End::Lost)
 }
@@ -140,19 +153,25 @@ fn features(server: &Server) -> Vec<Element> {
     ]
 }
 
-/// Opens the device's session. The credential names the device, so the resource that the client asks for is ignored.
+/// Opens the device's session. The credential names the device, and the device names the resource.
 async fn bind(
     server: &Arc<Server>,
     stream: &mut Stream,
-    (domain, login): (&Arc<Domain>, &Login),
+    (domain, login, resource): (&Arc<Domain>, &Login, Resource),
     request: &Element,
 ) -> Result<Box<Driver>, End> {
-    let pipe = server.gateway.open(login).await?;
+    let Opened { pipe, earlier_session } = server.gateway.open(login).await?;
     let (link, device, welcome) = Link::open(pipe, &*server.environment).await?;
-    let session = Session::new(server.environment.clone(), domain.clone(), login.user.clone(), welcome, device);
+    // All XMPP logins of a device share the session that the first one has begun.
+    let is_new_device = earlier_session.is_some_and(|number| number != welcome.session_no);
+    let (environment, user) = (server.environment.clone(), login.user.clone());
+    let session = Session::new(environment, domain.clone(), (user, &resource.suffix), welcome, device);
+    if is_new_device {
+        pep::note_new_device(&session);
+    }
     let jid = Element::new("jid", BIND).with_text(&session.full_jid);
     stream.send(&dispatch::response(request, "result").with_child(Element::new("bind", BIND).with_child(jid)));
-    Ok(Driver::new(server.clone(), session, link, login.credential()))
+    Ok(Driver::new(server.clone(), session, link, login.credential(), resource))
 }
 
 /// Takes a session over from its task. After `None`, the client has been told, and can bind.

@@ -5,7 +5,7 @@ use std::{collections::HashMap, net::IpAddr};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use ring::digest::{SHA256, digest};
 use stentor_proto::{
-    ids::{AppId, UserId},
+    ids::{AppId, DeviceId, UserId},
     reason::Reason,
     v1::Refusal,
 };
@@ -80,7 +80,7 @@ pub(super) async fn authenticate(
     server: &Server,
     stream: &mut Stream,
     (domain, app): (&Domain, &AppId),
-) -> Result<Login, End> {
+) -> Result<(Login, DeviceId), End> {
     let client = stream.socket.client();
     let failures = |added| client.map(|it| server.failed_logins.lock().add(server.environment.now_ms(), it, added));
     for _ in 0..ATTEMPTS_PER_CONNECTION {
@@ -88,7 +88,7 @@ pub(super) async fn authenticate(
             Ok(_) if failures(0).is_some_and(|count| count >= server.settings.failed_logins_per_minute) => {
                 Err(Failure(TEMPORARY, "this address has too many failed logins; retry in a minute".into()))
             }
-            Ok(login) => server.gateway.authenticate(&login).await.map(|_| login).map_err(Failure::from),
+            Ok(login) => server.gateway.authenticate(&login).await.map(|device| (login, device)).map_err(Failure::from),
             Err(failure) => Err(failure),
         };
         match checked {

@@ -17,7 +17,7 @@ use stentor_proto::{
 };
 use tokio::sync::{mpsc, oneshot};
 
-use super::{Stream, driver::Driver, negotiation, sasl::FailedLogins};
+use super::{Stream, driver::Driver, negotiation, resources::Resources, sasl::FailedLogins};
 use crate::{jid::Domain, session::Environment};
 
 const ENDED_SESSIONS: usize = 10_000;
@@ -56,6 +56,13 @@ pub(crate) struct Login {
 /// The frames to and from a device session. The session ends when the sender is dropped.
 pub(crate) type Pipe = (mpsc::Sender<Bytes>, mpsc::Receiver<Bytes>);
 
+/// A device's session.
+pub(crate) struct Opened {
+    pub pipe: Pipe,
+    /// The number of the device's session before this login, if it is known. 0: the device is new.
+    pub earlier_session: Option<u64>,
+}
+
 /// An event for the metrics.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Count {
@@ -76,7 +83,7 @@ pub(crate) trait Gateway: Send + Sync {
     /// Checks a login, and returns its device.
     fn authenticate<'a>(&'a self, login: &'a Login) -> BoxFuture<'a, Result<DeviceId, Refusal>>;
     /// Checks a login again and starts its device's session, whose hello needs no token.
-    fn open<'a>(&'a self, login: &'a Login) -> BoxFuture<'a, Result<Pipe, Refusal>>;
+    fn open<'a>(&'a self, login: &'a Login) -> BoxFuture<'a, Result<Opened, Refusal>>;
     /// Completes when the gateway begins to shut down.
     fn draining(&self) -> BoxFuture<'_, ()>;
     /// Counts an event.
@@ -112,6 +119,7 @@ pub(crate) struct Server {
     /// The counts of handled stanzas of the latest resumable sessions that have ended. Their clients need not repeat those.
     pub(super) ended: Mutex<VecDeque<((u128, Credential), u32)>>,
     pub(super) failed_logins: Mutex<FailedLogins>,
+    pub(super) resources: Mutex<Resources>,
 }
 
 impl Server {
@@ -124,6 +132,7 @@ impl Server {
             resumable: Mutex::default(),
             ended: Mutex::default(),
             failed_logins: Mutex::default(),
+            resources: Mutex::default(),
         })
     }
 

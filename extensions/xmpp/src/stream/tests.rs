@@ -5,7 +5,7 @@ use std::{
     net::IpAddr,
     sync::{
         Arc,
-        atomic::{AtomicU64, Ordering::Relaxed},
+        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
     },
     task::Waker,
 };
@@ -23,7 +23,7 @@ use super::*;
 use crate::{
     jid::Domain,
     session::Environment,
-    stream::server::{Gateway, Login, Pipe, Settings},
+    stream::server::{Gateway, Login, Opened, Pipe, Settings},
 };
 
 const OPEN: &str = "<open xmlns='urn:ietf:params:xml:ns:xmpp-framing' to='localhost' version='1.0'/>";
@@ -36,6 +36,7 @@ struct World {
     now_ms: AtomicU64,
     input: Mutex<VecDeque<&'static str>>,
     output: Mutex<String>,
+    fails_writes: AtomicBool,
     session: Mutex<Option<Pipe>>,
 }
 
@@ -70,12 +71,12 @@ impl Gateway for Shared {
         Box::pin(ready(Ok(DeviceId::new("phone").unwrap())))
     }
 
-    fn open<'a>(&'a self, _: &'a Login) -> BoxFuture<'a, Result<Pipe, Refusal>> {
+    fn open<'a>(&'a self, _: &'a Login) -> BoxFuture<'a, Result<Opened, Refusal>> {
         let ((to_client, from_session), (to_session, from_client)) = (mpsc::channel(16), mpsc::channel(16));
         let welcome = v1::Welcome { version: frame::VERSION, device: "phone".into(), ..Default::default() };
         to_client.try_send(ServerFrame::from(welcome).to_bytes()).unwrap();
         *self.0.session.lock() = Some((to_client, from_client));
-        Box::pin(ready(Ok((to_session, from_session))))
+        Box::pin(ready(Ok(Opened { pipe: (to_session, from_session), earlier_session: None })))
     }
 
     fn draining(&self) -> BoxFuture<'_, ()> {
@@ -107,6 +108,9 @@ impl Socket for Shared {
     }
 
     fn poll_write(&mut self, _: &mut Context<'_>, chunks: &mut VecDeque<Bytes>) -> Poll<io::Result<()>> {
+        if self.0.fails_writes.load(Relaxed) {
+            return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
+        }
         chunks.drain(..).for_each(|chunk| self.0.output.lock().push_str(str::from_utf8(&chunk).unwrap()));
         Poll::Ready(Ok(()))
     }
@@ -187,4 +191,18 @@ fn a_client_that_miscounts_is_asked_once() {
     assert!(connection.after(1).ends_with("<r xmlns='urn:xmpp:sm:3'/>"));
     connection.world.input.lock().push_back("<a xmlns='urn:xmpp:sm:3' h='0'/>");
     assert_eq!(connection.after(30), "");
+}
+
+#[test]
+fn a_client_that_takes_no_output_is_read_for_a_minute() {
+    let ping = "<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>";
+    let mut connection = Connection::new(&[OPEN, AUTH, OPEN, BIND]);
+    connection.world.fails_writes.store(true, Relaxed);
+    for _ in 0..60 {
+        connection.world.input.lock().push_back(ping);
+        connection.after(1);
+        assert!(connection.world.input.lock().is_empty());
+    }
+    connection.after(5);
+    assert!(connection.task.is_none() && connection.server.resources.lock().is_empty());
 }

@@ -127,6 +127,15 @@ pub(crate) fn field(name: &str, value: &str) -> Element {
     Element::new("field", ns::DATA_FORMS).with("var", name).with_child(value)
 }
 
+/// The name and the non-empty values of each field of a submitted form, without its `FORM_TYPE`.
+pub(crate) fn submitted(form: &Element) -> impl Iterator<Item = (&str, Vec<String>)> {
+    form.children().filter_map(|field| {
+        let name = field.attribute("var").filter(|name| *name != "FORM_TYPE")?;
+        let values = field.children().filter(|child| child.name == "value").map(|it| it.text().trim().to_owned());
+        Some((name, values.filter(|value| !value.is_empty()).collect()))
+    })
+}
+
 /// Parses one whole element, whose default namespace is `jabber:client`.
 pub(crate) fn parse(bytes: &[u8]) -> Option<Element> {
     match parser::Parser::new(parser::Limits::after_login(bytes.len())).message(bytes) {

@@ -36,7 +36,11 @@ impl Driver {
         self.acks.enable();
         self.inbound.enable();
         let (mut enabled, timeout_ms) = (Element::new("enabled", SM), self.server.settings.resume_timeout_ms);
-        if matches!(request.attribute("resume"), Some("true" | "1")) && timeout_ms > 0 {
+        if matches!(request.attribute("resume"), Some("true" | "1"))
+            && timeout_ms > 0
+            && !self.session.is_abandoned()
+            && self.ending.is_none()
+        {
             let key = (self.server.environment.random(), self.credential);
             self.resumption_id = Some(key.0);
             let id = self.resumption.insert(Resumption { server: self.server.clone(), key, claims: None }).offer();
