@@ -156,8 +156,8 @@ server=127.0.0.1\nport=${account.port}\nresource=profanity\nmuc.nick=${account.j
     "-f",
     join(folder, "log"),
   );
-  // Window 1 is the console. The room opens by its bookmark, before the first direct message.
-  const open = (chat: Chat) => tmux("send-keys", chat === "group" ? "F2" : "F3");
+  // The room opens by its bookmark. Window numbers vary, since the server's notice opens a window too.
+  const open = (chat: Chat) => type(`/win ${account[chat]}`);
   let hasDirect = false;
   return {
     async say(chat, text) {
