@@ -305,16 +305,18 @@ pub(crate) fn verify(page: v1::HistoryResponse, crc: u32, after: Option<Seq>, de
     for item in &mut items {
         let Item::Event(event) = item else { continue };
         let Some(about) = related.remove(&event.seq.0) else { continue };
-        let mut extras = event.extras().clone();
+        let (mut extras, mut files) = (event.extras().clone(), event.files().to_vec());
         // The edit is empty if it did not fit into the response. The original content then stays.
         if !about.edit.is_empty() {
             let edit = Event::from(record::decode(&about.edit, crc).map_err(damaged)?);
             extras.fields.clone_from(&edit.extras().fields);
+            if !edit.files().is_empty() {
+                (extras.files, files) = (edit.extras().files.clone(), edit.files().to_vec());
+            }
             (event.body, event.content_type, event.entities) = (edit.body, edit.content_type, edit.entities);
         }
         let v1::Related { edited_seq, reactions, replies, unread_replies, pinned, poll, .. } = about;
         let (edited, reactions, poll) = (edited_seq > 0, list(reactions), poll.map(Into::into));
-        let files = event.files().to_vec();
         event.related =
             Some(Box::new(Related { edited, reactions, replies, unread_replies, pinned, poll, extras, files }));
     }

@@ -58,6 +58,9 @@ fn relate(events: &mut [Event], (app, conversation): (&str, &str), related: &[Re
             let edit = named(app, conversation, &[edit])?.pop().unwrap_or_default();
             (event.content, event.content_type, event.entities) = (edit.content, edit.content_type, edit.entities);
             event.fields = edit.fields;
+            if !edit.files.is_empty() {
+                event.files = edit.files;
+            }
         }
     }
     Ok(())
@@ -111,6 +114,7 @@ fn event(record::Event { header, body }: record::Event) -> Event {
         reaction: text(&header.reaction),
         time_ms,
         deleted: header.erased,
+        anonymous: header.confidential && header.relation == Relation::Voted as i32,
         choices: header.choices,
         details,
         access,

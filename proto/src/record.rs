@@ -15,8 +15,10 @@ use crate::v1::{AccessChange, EventHeader, Relation};
 
 /// Bytes before the header.
 pub const PREFIX_BYTES: usize = 20;
-/// The largest header. Its ids, content type and entities are all bounded.
-pub const MAX_HEADER_BYTES: usize = 4 * 1024;
+/// The largest header. Only buttons make one larger than [`SMALL_HEADER_BYTES`].
+pub const MAX_HEADER_BYTES: usize = 16 * 1024;
+/// The largest header that release 0.3.0 reads.
+pub const SMALL_HEADER_BYTES: usize = 4 * 1024;
 /// The largest body, whatever limit is configured.
 pub const MAX_BODY_BYTES: usize = 1024 * 1024;
 
@@ -81,6 +83,11 @@ pub fn len(bytes: &[u8]) -> Result<usize, BadRecord> {
     }
     let total = PREFIX_BYTES + header + body;
     if bytes.len() < total { Err(BadRecord::Truncated) } else { Ok(total) }
+}
+
+/// Whether the record's header exceeds [`SMALL_HEADER_BYTES`].
+pub fn has_large_header(record: &[u8]) -> bool {
+    record.first_chunk().is_some_and(|len| u32::from_le_bytes(*len) as usize > SMALL_HEADER_BYTES)
 }
 
 /// Checks all three checksums without decoding.

@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import { expect } from "@playwright/test";
 import { Webhook } from "standardwebhooks";
 import { BotWorld, type Caller, until } from "./support/bot-world.js";
+import { checkResults, telegram } from "./support/telegram/bots.js";
 import { test } from "./support/users.js";
 
 const scopes = ["BOT_SCOPE_SEND", "BOT_SCOPE_RECEIVE", "BOT_SCOPE_PAYMENTS"];
@@ -98,6 +99,9 @@ test("a forged, altered or repeated callback changes nothing", async () => {
     { user: "ann", payment: { status: "PAYMENT_STATUS_PAID", payload: "order-1", charge: paid.charge } },
     { user: "ann", payment: { status: "PAYMENT_STATUS_REFUNDED" } },
   ]);
+  const { message } = (await telegram(world.cluster.url(), shop.token)("getUpdates")).at(-1);
+  expect(message.refunded_payment).toMatchObject({ invoice_payload: "order-1", stentor_currency: "EUR" });
+  checkResults();
 });
 
 test("only the payer's devices get a payment's event", async ({ connect }) => {

@@ -3,13 +3,11 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "@playwright/test";
-import { BotWorld, type Caller, until } from "./support/bot-world.js";
+import { BotWorld, until } from "./support/bot-world.js";
 import { test } from "./support/chat.js";
 import { Cluster } from "./support/cluster.js";
-import { scopes, type Telegram, telegram } from "./support/telegram/bots.js";
-
-/** A GIF of one pixel. */
-const PIXEL = Buffer.from("R0lGODlhAQABAIAAAAAAAP///yH5BAEAAAAALAAAAAABAAEAAAIBRAA7", "base64");
+import { checkResults, scopes, type Telegram, telegram } from "./support/telegram/bots.js";
+import { fails, form, PIXEL, pair, take } from "./support/telegram/calls.js";
 
 let world: BotWorld;
 test.use({ size: { gateways: 2 } });
@@ -18,58 +16,13 @@ test.beforeEach(({ cluster }) => {
   world = new BotWorld(cluster);
 });
 test.afterEach(() => world.stop());
-
-interface Pair {
-  token: string;
-  bot: Telegram;
-  user: Caller;
-  conversation: string;
-  chat_id: number;
-  /** Sends a message of the user, and returns its seq. */
-  say(text: string, more?: object): Promise<number>;
-}
-
-/** The bot `NAME_bot` and the user `NAME`, whose first message the bot has confirmed. */
-async function pair(name: string, more: object = {}): Promise<Pair> {
-  const [{ token }, user] = await Promise.all([world.bot(`${name}_bot`, more), world.user(name)]);
-  const [bot, conversation] = [telegram(world.cluster.url(), token), `direct/${name}/${name}_bot`];
-  await user("Conversations/Create", { kind: "CONVERSATION_KIND_DIRECT", participants: [`${name}_bot`] });
-  const say = async (text: string, more = {}) =>
-    Number((await user("Messages/Send", { conversation, text, ...more })).seq);
-  await say("/start");
-  const [{ message }] = await take(bot, 1);
-  expect(message.entities).toEqual([{ type: "bot_command", offset: 0, length: 6 }]);
-  return { token, bot, user, conversation, chat_id: message.chat.id, say };
-}
-
-/** Waits for this many updates, and confirms them. */
-async function take(bot: Telegram, count: number): ReturnType<Telegram> {
-  await until(() => bot("getUpdates", { timeout: 1 })).toHaveLength(count);
-  const updates = await bot("getUpdates");
-  await bot("getUpdates", { offset: updates.at(-1).update_id + 1 });
-  return updates;
-}
-
-async function fails(call: Promise<unknown>, status: number, words: string): Promise<void> {
-  expect(await call).toMatchObject({
-    ok: false,
-    status,
-    error_code: status,
-    description: expect.stringContaining(words),
-  });
-}
-
-function form(fields: Record<string, string | number | File>): FormData {
-  const data = new FormData();
-  for (const [name, value] of Object.entries(fields)) data.set(name, value instanceof File ? value : String(value));
-  return data;
-}
+test.afterAll(checkResults);
 
 const pending = async (bot: Telegram) => (await bot("getWebhookInfo")).pending_update_count;
 const texts = (updates: { message: { text: string } }[]) => updates.map(({ message }) => message.text);
 
 test("offsets confirm updates, and allowed_updates lasts", async ({ cluster }) => {
-  const { bot, token, say, user, conversation } = await pair("ada");
+  const { bot, token, say, user, conversation } = await pair(world, "ada");
   for (const text of ["a", "b", "c", "d"]) await say(text);
   await until(() => pending(bot)).toBe(4);
   const [a] = await bot("getUpdates", { limit: 1 });
@@ -95,7 +48,7 @@ test("offsets confirm updates, and allowed_updates lasts", async ({ cluster }) =
 });
 
 test("messages are sent, edited and deleted, and errors have Telegram's words", async ({ cluster }) => {
-  const { bot, token, chat_id, say, user, conversation } = await pair("bea");
+  const { bot, token, chat_id, say, user, conversation } = await pair(world, "bea");
   const byQuery = await fetch(`${cluster.url()}/bot${token}/SENDMESSAGE?chat_id=${chat_id}&text=a+%C3%A4`);
   const { message_id, ...sent } = (await byQuery.json()).result;
   expect(sent).toMatchObject({ text: "a ä", from: { is_bot: true }, chat: { id: chat_id, type: "private" } });
@@ -129,7 +82,7 @@ test("messages are sent, edited and deleted, and errors have Telegram's words", 
   await fails(send({ reply_markup: script }), 400, "http or https");
   const board = { inline_keyboard: [[{ text: " ", callback_data: "a1" }]] };
   expect(await send({ reply_markup: board })).toMatchObject({ reply_markup: board });
-  await fails(bot("sendDice", { chat_id }), 404, "method sendDice is not supported");
+  await fails(bot("sendGame", { chat_id }), 404, "method sendGame is not supported");
   const invoice = { chat_id, title: "t", payload: "p", currency: "EUR", prices: [{ label: "l", amount: 1 }] };
   await fails(bot("sendInvoice", invoice), 403, "PAYMENTS");
   for (const wrong of [`${token}x`, "", cluster.file.admin_token]) {
@@ -166,7 +119,7 @@ test("messages are sent, edited and deleted, and errors have Telegram's words", 
 });
 
 test("a bot that sends too fast is told when to retry", async () => {
-  const { bot, user } = await pair("cid");
+  const { bot, user } = await pair(world, "cid");
   await world.group(user, "slow", "cid_bot");
   await user("Conversations/SetPermissions", { conversation: "slow", permissions: { slowModeS: 3_600 } });
   const send = () => bot("sendMessage", { chat_id: "@slow", text: "x" });
@@ -177,7 +130,7 @@ test("a bot that sends too fast is told when to retry", async () => {
 });
 
 test("a photo loses its location, and a document does not", async ({ cluster }) => {
-  const { bot, token, chat_id } = await pair("geo");
+  const { bot, token, chat_id } = await pair(world, "geo");
   const file = new File([PIXEL, ' exif:GPSLatitude="12,34N"'], "pixel.gif");
   const { photo } = await bot("sendPhoto", form({ chat_id, photo: file }));
   const { document } = await bot("sendDocument", form({ chat_id, document: file }));
@@ -190,7 +143,7 @@ test("a photo loses its location, and a document does not", async ({ cluster }) 
 });
 
 test("files come from a request, an address or an id, and an album is an update for each", async ({ cluster }) => {
-  const { bot, token, chat_id, user, conversation, say } = await pair("dan");
+  const { bot, token, chat_id, user, conversation, say } = await pair(world, "dan");
   const content = Buffer.from(Array.from({ length: 700_000 }, (_, at) => at % 251));
   const document = new File([content], "测试; 1.html", { type: "text/html" });
   const sent = await bot("sendDocument", form({ chat_id, document, caption: "One" }));
@@ -233,12 +186,12 @@ test("files come from a request, an address or an id, and an album is an update 
   expect([first, second, ...rest].map(({ message }) => message.photo[0].file_unique_id)).toEqual(files);
   expect(await bot("getUpdates", { offset: second.update_id + 1 })).toEqual([]);
 
-  const plain = await pair("dora", { scopes: scopes("SEND", "RECEIVE") });
+  const plain = await pair(world, "dora", { scopes: scopes("SEND", "RECEIVE") });
   await fails(plain.bot("sendDocument", form({ chat_id: plain.chat_id, document })), 403, "FILES");
 });
 
 test("in a group a bot reads only what is for it, and manages with its role", async () => {
-  const { bot, user: eve, chat_id: direct } = await pair("eve", { scopes: scopes("SEND", "RECEIVE", "MANAGE") });
+  const { bot, user: eve, chat_id: direct } = await pair(world, "eve", { scopes: scopes("SEND", "RECEIVE", "MANAGE") });
   const conversation = "club";
   await world.group(eve, conversation, "fay");
   await eve("Conversations/AddParticipant", { conversation, user: "eve_bot", role: "ROLE_ADMIN" });
@@ -274,7 +227,7 @@ test("in a group a bot reads only what is for it, and manages with its role", as
   expect(await bot("banChatMember", member)).toBe(true);
   expect([await bot("getChatMemberCount", { chat_id }), (await bot("getChatMember", member)).status]).toEqual([
     2,
-    "left",
+    "kicked",
   ]);
   expect(await bot("unbanChatMember", member)).toBe(true);
   expect(await eve("Conversations/AddParticipant", { conversation, user: "fay" })).toHaveProperty("seq");
@@ -283,7 +236,7 @@ test("in a group a bot reads only what is for it, and manages with its role", as
 });
 
 test("a long poll ends when its token is replaced or its gateway stops", async ({ cluster }) => {
-  const [old, kept] = await Promise.all([pair("gil"), pair("hal")]);
+  const [old, kept] = await Promise.all([pair(world, "gil"), pair(world, "hal")]);
   const revoked = old.bot("getUpdates", { timeout: 50 });
   await world.admin("Admin/ReplaceBotToken", { user: "gil_bot", clientId: crypto.randomUUID() });
   await fails(revoked, 401, "Unauthorized");
@@ -299,7 +252,7 @@ test("a long poll ends when its token is replaced or its gateway stops", async (
 });
 
 test("ids ascend within 32 bits after a restore, and that of a lost message is unknown", async ({ cluster }) => {
-  const { token, bot, conversation, chat_id, say } = await pair("rita");
+  const { token, bot, conversation, chat_id, say } = await pair(world, "rita");
   const kept = await bot("sendMessage", { chat_id, text: "kept" });
   const backups = join(cluster.dir, "backups");
   await cluster.run("admin", "backup", "create", backups);

@@ -34,7 +34,13 @@ impl Query for ListReactionsRequest {
                 return Err(unknown());
             }
         }
-        let row = if let Some(Row::Related(row)) = row { row } else { Default::default() };
+        let mut row = if let Some(Row::Related(row)) = row { row } else { Default::default() };
+        if row.anonymous {
+            // The votes of erased users count under a name with a slash.
+            row.votes
+                .iter_mut()
+                .for_each(|votes| votes.users.retain(|user| cx.lookup.admin && !user.starts_with(b"/")));
+        }
         page(&row, self).map_err(NotRead::Refused)
     }
 }

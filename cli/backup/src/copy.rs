@@ -248,7 +248,8 @@ impl<'a, T: Target> Copying<'a, T> {
     /// Keeps the files of a message that the copy has.
     fn attach(&mut self, sub: &[u8], row: AttachedRow) {
         if self.has(sub) {
-            for (id, file) in row.files.iter().filter_map(|file| self.files.remove_entry(&file.id)) {
+            let ids = row.files.iter().map(|file| &file.id).chain(&row.replaced);
+            for (id, file) in ids.filter_map(|id| self.files.remove_entry(id)) {
                 self.attached.push((Kind::File, id.into(), file.into()));
             }
             self.attached.push((Kind::Attached, Bytes::copy_from_slice(sub), row.into()));

@@ -186,6 +186,8 @@ impl Log<'_> {
                 Relation::Edit if header.seq >= related.edited_seq => {
                     (related.edited_seq, related.edit) = (header.seq, record)
                 }
+                // Only the server knows which vote a nameless one replaces.
+                Relation::Voted if actor(&header).is_empty() => {}
                 Relation::Voted => {
                     let before = votes.insert(actor(&header).clone(), header.choices.clone());
                     if is_new {

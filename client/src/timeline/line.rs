@@ -141,6 +141,9 @@ impl Line {
                 event.entities.clone_from(&later.entities);
                 let related = event.related.get_or_insert_default();
                 related.extras.fields.clone_from(&later.extras().fields);
+                if !later.files().is_empty() {
+                    (related.extras.files, related.files) = (later.extras().files.clone(), later.files().to_vec());
+                }
                 related.edited = true;
             }
             About::Pin(of) | About::Unpin(of) if *of == seq && is_new => {

@@ -363,7 +363,8 @@ func (s MessagesService) React(ctx context.Context, request *stentorv1.ReactRequ
 // Edit calls Messages/Edit. Replaces the content of one of the caller's messages. Both versions are kept; history
 // returns the latest. Refused with PERMISSION_DENIED (another user's event), BAD_KIND (not a message or action), or
 // UNKNOWN_EVENT (as in ReactRequest). The content and `client_id` are validated as in Send. Refused with POLL_HAS_VOTES
-// if it would change the question, the options or the rules of a poll that has votes.
+// if it would change the question, the options or the rules of a poll that has votes. An anonymous poll stays one
+// (BAD_KIND).
 func (s MessagesService) Edit(ctx context.Context, request *stentorv1.EditRequest) (*stentorv1.RelateResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Messages/Edit", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.RelateResponse))
 }
@@ -418,7 +419,8 @@ func (s MessagesService) EndPoll(ctx context.Context, request *stentorv1.EndPoll
 
 // ListReactions calls Messages/ListReactions. Lists who reacted to an event, and who voted for what if it is a poll.
 // Refused with UNKNOWN_EVENT for an event that the caller may not see or that is deleted, with MALFORMED for a bad
-// `after` or for both filters at once, and with NOT_BUILT below apply level 5.
+// `after` or for both filters at once, and with NOT_BUILT below apply level 5. Only admin tokens get the votes of an
+// anonymous poll.
 func (s MessagesService) ListReactions(ctx context.Context, request *stentorv1.ListReactionsRequest) (*stentorv1.ListReactionsResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Messages/ListReactions", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListReactionsResponse))
 }
@@ -849,7 +851,9 @@ func (s AdminService) SetRegions(ctx context.Context, request *stentorv1.SetRegi
 }
 
 // Rescue calls Admin/Rescue. Plans or performs the recovery of shards that have lost their majority for good. Works
-// without any leader.
+// without any leader. Refused with BROKER_IN_USE (a broker in `confirm_lost` still answers), UNKNOWN_BROKER, MALFORMED
+// (`confirm_lost` lacks a lost broker), TOO_FEW_BROKERS (a shard has no surviving replica), or UNSUPPORTED_VERSION (a
+// survivor runs an older release).
 func (s AdminService) Rescue(ctx context.Context, request *stentorv1.RescueRequest) (*stentorv1.RescueResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/Rescue", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.RescueResponse))
 }
@@ -1769,7 +1773,8 @@ type PaymentsService struct{ client *Client }
 // Checkout calls Payments/Checkout. Begins a payment of an invoice, and returns the provider's page for it. Refused
 // with UNKNOWN_EVENT, BAD_KIND (no invoice), NO_PAYMENT_PROVIDER, ALREADY_PAID or CHECKOUT_REFUSED (the seller has
 // refused, or has not answered within 10 s). A user has at most one unpaid payment per invoice, which each checkout
-// returns. A bot that is disabled, has lost its scope or has left the conversation takes no checkout.
+// returns. A suspended seller takes no checkout, nor does a bot that is disabled, muted, blocked, removed or without
+// its scope.
 func (s PaymentsService) Checkout(ctx context.Context, request *stentorv1.CheckoutRequest) (*stentorv1.CheckoutResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Payments/Checkout", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.CheckoutResponse))
 }

@@ -1280,29 +1280,33 @@ type BotUpdateKind int32
 const (
 	BotUpdateKind_BOT_UPDATE_KIND_UNSPECIFIED BotUpdateKind = 0
 	BotUpdateKind_BOT_UPDATE_KIND_MESSAGE     BotUpdateKind = 1
-	BotUpdateKind_BOT_UPDATE_KIND_EDIT        BotUpdateKind = 2 // `event` is the edit
-	BotUpdateKind_BOT_UPDATE_KIND_PRESS       BotUpdateKind = 3 // `data` is the button's
-	BotUpdateKind_BOT_UPDATE_KIND_COMMAND     BotUpdateKind = 4 // by Invoke; `data` is its text
-	BotUpdateKind_BOT_UPDATE_KIND_MINI_APP    BotUpdateKind = 5 // `data` is the result
-	BotUpdateKind_BOT_UPDATE_KIND_PARTICIPANT BotUpdateKind = 6 // `event` adds or removes a participant, or changes the bot's role
-	BotUpdateKind_BOT_UPDATE_KIND_VOTE        BotUpdateKind = 7 // `event` is a vote in the bot's poll, or its end
-	BotUpdateKind_BOT_UPDATE_KIND_CARD        BotUpdateKind = 8 // `event` changes the bot's card; a payment or refund has `payment`
-	BotUpdateKind_BOT_UPDATE_KIND_CHECKOUT    BotUpdateKind = 9 // a user wants to pay; answer by Payments/Confirm
+	BotUpdateKind_BOT_UPDATE_KIND_EDIT        BotUpdateKind = 2  // `event` is the edit
+	BotUpdateKind_BOT_UPDATE_KIND_PRESS       BotUpdateKind = 3  // `data` is the button's
+	BotUpdateKind_BOT_UPDATE_KIND_COMMAND     BotUpdateKind = 4  // by Invoke; `data` is its text
+	BotUpdateKind_BOT_UPDATE_KIND_MINI_APP    BotUpdateKind = 5  // `data` is the result
+	BotUpdateKind_BOT_UPDATE_KIND_PARTICIPANT BotUpdateKind = 6  // `event` adds or removes a participant, or changes the bot's role
+	BotUpdateKind_BOT_UPDATE_KIND_VOTE        BotUpdateKind = 7  // `event` is a vote in the bot's poll, or its end
+	BotUpdateKind_BOT_UPDATE_KIND_CARD        BotUpdateKind = 8  // `event` changes the bot's card; a payment or refund has `payment`
+	BotUpdateKind_BOT_UPDATE_KIND_CHECKOUT    BotUpdateKind = 9  // a user wants to pay; answer by Payments/Confirm
+	BotUpdateKind_BOT_UPDATE_KIND_REACTION    BotUpdateKind = 10 // `event` adds or removes a reaction; only if `allowed_updates` has `message_reaction`
+	BotUpdateKind_BOT_UPDATE_KIND_APPLICANT   BotUpdateKind = 11 // `user` asks to join; only with MANAGE and the permission to invite
 )
 
 // Enum value maps for BotUpdateKind.
 var (
 	BotUpdateKind_name = map[int32]string{
-		0: "BOT_UPDATE_KIND_UNSPECIFIED",
-		1: "BOT_UPDATE_KIND_MESSAGE",
-		2: "BOT_UPDATE_KIND_EDIT",
-		3: "BOT_UPDATE_KIND_PRESS",
-		4: "BOT_UPDATE_KIND_COMMAND",
-		5: "BOT_UPDATE_KIND_MINI_APP",
-		6: "BOT_UPDATE_KIND_PARTICIPANT",
-		7: "BOT_UPDATE_KIND_VOTE",
-		8: "BOT_UPDATE_KIND_CARD",
-		9: "BOT_UPDATE_KIND_CHECKOUT",
+		0:  "BOT_UPDATE_KIND_UNSPECIFIED",
+		1:  "BOT_UPDATE_KIND_MESSAGE",
+		2:  "BOT_UPDATE_KIND_EDIT",
+		3:  "BOT_UPDATE_KIND_PRESS",
+		4:  "BOT_UPDATE_KIND_COMMAND",
+		5:  "BOT_UPDATE_KIND_MINI_APP",
+		6:  "BOT_UPDATE_KIND_PARTICIPANT",
+		7:  "BOT_UPDATE_KIND_VOTE",
+		8:  "BOT_UPDATE_KIND_CARD",
+		9:  "BOT_UPDATE_KIND_CHECKOUT",
+		10: "BOT_UPDATE_KIND_REACTION",
+		11: "BOT_UPDATE_KIND_APPLICANT",
 	}
 	BotUpdateKind_value = map[string]int32{
 		"BOT_UPDATE_KIND_UNSPECIFIED": 0,
@@ -1315,6 +1319,8 @@ var (
 		"BOT_UPDATE_KIND_VOTE":        7,
 		"BOT_UPDATE_KIND_CARD":        8,
 		"BOT_UPDATE_KIND_CHECKOUT":    9,
+		"BOT_UPDATE_KIND_REACTION":    10,
+		"BOT_UPDATE_KIND_APPLICANT":   11,
 	}
 )
 
@@ -1428,7 +1434,7 @@ func (*SendAnswer_Sent) isSendAnswer_Answer() {}
 func (*SendAnswer_Refused) isSendAnswer_Answer() {}
 
 // Refused with UNKNOWN_EVENT for an event that the caller may not see or that is deleted, with MALFORMED for a bad `after`
-// or for both filters at once, and with NOT_BUILT below apply level 5.
+// or for both filters at once, and with NOT_BUILT below apply level 5. Only admin tokens get the votes of an anonymous poll.
 type ListReactionsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
@@ -5536,8 +5542,6 @@ func (x *ChangeBrokerResponse) GetReplicas() uint32 {
 	return 0
 }
 
-// Refused with BROKER_IN_USE (a broker in `confirm_lost` still answers), UNKNOWN_BROKER, MALFORMED (`confirm_lost` lacks a
-// lost broker), TOO_FEW_BROKERS (a shard has no surviving replica), or UNSUPPORTED_VERSION (a survivor runs an older release).
 // The roles of the regions (docs/operations/regions.md).
 type Regions struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -5724,6 +5728,8 @@ func (*SetRegionsResponse) Descriptor() ([]byte, []int) {
 	return file_stentor_v1_api_proto_rawDescGZIP(), []int{71}
 }
 
+// Refused with BROKER_IN_USE (a broker in `confirm_lost` still answers), UNKNOWN_BROKER, MALFORMED (`confirm_lost` lacks a
+// lost broker), TOO_FEW_BROKERS (a shard has no surviving replica), or UNSUPPORTED_VERSION (a survivor runs an older release).
 type RescueRequest struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
 	ConfirmLost        []string               `protobuf:"bytes,1,rep,name=confirm_lost,json=confirmLost,proto3" json:"confirm_lost,omitempty"`                         // the names of all lost brokers; empty: only return the plan
@@ -25644,7 +25650,7 @@ func (x *QueuedUpdate) GetUpdate() uint64 {
 type LaunchMiniAppRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
-	Seq           uint64                 `protobuf:"varint,2,opt,name=seq,proto3" json:"seq,omitempty"`          // of the message
+	Seq           uint64                 `protobuf:"varint,2,opt,name=seq,proto3" json:"seq,omitempty"`          // of the message; 0: the menu button of the bot in this direct conversation
 	Url           string                 `protobuf:"bytes,3,opt,name=url,proto3" json:"url,omitempty"`           // the `app` of one of its buttons
 	Language      string                 `protobuf:"bytes,4,opt,name=language,proto3" json:"language,omitempty"` // the user's, such as `en`
 	unknownFields protoimpl.UnknownFields
@@ -26063,7 +26069,7 @@ type BotUpdate struct {
 	Conversation     string                 `protobuf:"bytes,3,opt,name=conversation,proto3" json:"conversation,omitempty"`
 	ConversationKind ConversationKind       `protobuf:"varint,4,opt,name=conversation_kind,json=conversationKind,proto3,enum=stentor.v1.ConversationKind" json:"conversation_kind,omitempty"`
 	Title            string                 `protobuf:"bytes,5,opt,name=title,proto3" json:"title,omitempty"` // of the conversation
-	User             string                 `protobuf:"bytes,6,opt,name=user,proto3" json:"user,omitempty"`   // who has acted
+	User             string                 `protobuf:"bytes,6,opt,name=user,proto3" json:"user,omitempty"`   // who has acted; empty for an anonymous vote
 	TimeMs           uint64                 `protobuf:"varint,7,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
 	Event            *Event                 `protobuf:"bytes,8,opt,name=event,proto3" json:"event,omitempty"`
 	About            *Event                 `protobuf:"bytes,9,opt,name=about,proto3" json:"about,omitempty"` // the message that was replied to, edited, pressed, voted in or paid, as in history
@@ -26072,6 +26078,7 @@ type BotUpdate struct {
 	Payment          *Payment               `protobuf:"bytes,12,opt,name=payment,proto3" json:"payment,omitempty"`
 	Files            []*File                `protobuf:"bytes,13,rep,name=files,proto3" json:"files,omitempty"`                                                                           // of the message, without addresses
 	Names            map[string]string      `protobuf:"bytes,14,rep,name=names,proto3" json:"names,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // the display names of the users in it
+	Language         string                 `protobuf:"bytes,15,opt,name=language,proto3" json:"language,omitempty"`                                                                     // the field `language` of the profile of `user`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -26204,6 +26211,13 @@ func (x *BotUpdate) GetNames() map[string]string {
 	return nil
 }
 
+func (x *BotUpdate) GetLanguage() string {
+	if x != nil {
+		return x.Language
+	}
+	return ""
+}
+
 // Refused with MALFORMED; at most 100 commands.
 type SetCommandsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -26295,8 +26309,12 @@ type SetBotWebhookRequest struct {
 	Secret         string          `protobuf:"bytes,3,opt,name=secret,proto3" json:"secret,omitempty"`
 	AllowedUpdates *AllowedUpdates `protobuf:"bytes,4,opt,name=allowed_updates,json=allowedUpdates,proto3" json:"allowed_updates,omitempty"` // unset: unchanged
 	KeepUrl        bool            `protobuf:"varint,5,opt,name=keep_url,json=keepUrl,proto3" json:"keep_url,omitempty"`                     // change only `allowed_updates`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Requests in flight, at most 100; 0 means 1. A conversation has one at a time. Below apply level 6 it is always 1.
+	MaxConnections uint32 `protobuf:"varint,6,opt,name=max_connections,json=maxConnections,proto3" json:"max_connections,omitempty"`
+	// SHA-256 of the only certificate that the receiver may show, such as a self-signed one. Needs apply level 6 (NOT_BUILT).
+	CertificateSha256 []byte `protobuf:"bytes,7,opt,name=certificate_sha256,json=certificateSha256,proto3" json:"certificate_sha256,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *SetBotWebhookRequest) Reset() {
@@ -26364,7 +26382,22 @@ func (x *SetBotWebhookRequest) GetKeepUrl() bool {
 	return false
 }
 
+func (x *SetBotWebhookRequest) GetMaxConnections() uint32 {
+	if x != nil {
+		return x.MaxConnections
+	}
+	return 0
+}
+
+func (x *SetBotWebhookRequest) GetCertificateSha256() []byte {
+	if x != nil {
+		return x.CertificateSha256
+	}
+	return nil
+}
+
 // The types of updates that Telegram's Bot API returns or delivers, such as `message`; at most 512 bytes. Empty: its default.
+// `message_reaction` adds reactions to the inbox. `chat_member` adds other users' changes of role, and the bot's own changes.
 type AllowedUpdates struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Types         []string               `protobuf:"bytes,1,rep,name=types,proto3" json:"types,omitempty"`
@@ -26951,6 +26984,7 @@ type ResolveNumberResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"` // for a user's number, the direct conversation with the bot, which may not exist
 	User          string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
+	AppliedMs     uint64                 `protobuf:"varint,3,opt,name=applied_ms,json=appliedMs,proto3" json:"applied_ms,omitempty"` // of the user's last update of BOT_UPDATE_KIND_APPLICANT; 0: none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -26997,6 +27031,13 @@ func (x *ResolveNumberResponse) GetUser() string {
 		return x.User
 	}
 	return ""
+}
+
+func (x *ResolveNumberResponse) GetAppliedMs() uint64 {
+	if x != nil {
+		return x.AppliedMs
+	}
+	return 0
 }
 
 type GetCardsRequest struct {
@@ -27711,7 +27752,7 @@ func (x *Payment) GetPayload() string {
 
 // Refused with UNKNOWN_EVENT, BAD_KIND (no invoice), NO_PAYMENT_PROVIDER, ALREADY_PAID or CHECKOUT_REFUSED (the seller has
 // refused, or has not answered within 10 s). A user has at most one unpaid payment per invoice, which each checkout returns.
-// A bot that is disabled, has lost its scope or has left the conversation takes no checkout.
+// A suspended seller takes no checkout, nor does a bot that is disabled, muted, blocked, removed or without its scope.
 type CheckoutRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
@@ -30087,7 +30128,7 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\await_ms\x18\x03 \x01(\rR\x06waitMs\x12!\n" +
 	"\fdrop_pending\x18\x04 \x01(\bR\vdropPending\"E\n" +
 	"\x12GetUpdatesResponse\x12/\n" +
-	"\aupdates\x18\x01 \x03(\v2\x15.stentor.v1.BotUpdateR\aupdates\"\xcb\x04\n" +
+	"\aupdates\x18\x01 \x03(\v2\x15.stentor.v1.BotUpdateR\aupdates\"\xe7\x04\n" +
 	"\tBotUpdate\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12-\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x19.stentor.v1.BotUpdateKindR\x04kind\x12\"\n" +
@@ -30103,20 +30144,23 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x06button\x18\v \x01(\tR\x06button\x12-\n" +
 	"\apayment\x18\f \x01(\v2\x13.stentor.v1.PaymentR\apayment\x12&\n" +
 	"\x05files\x18\r \x03(\v2\x10.stentor.v1.FileR\x05files\x126\n" +
-	"\x05names\x18\x0e \x03(\v2 .stentor.v1.BotUpdate.NamesEntryR\x05names\x1a8\n" +
+	"\x05names\x18\x0e \x03(\v2 .stentor.v1.BotUpdate.NamesEntryR\x05names\x12\x1a\n" +
+	"\blanguage\x18\x0f \x01(\tR\blanguage\x1a8\n" +
 	"\n" +
 	"NamesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"H\n" +
 	"\x12SetCommandsRequest\x122\n" +
 	"\bcommands\x18\x01 \x03(\v2\x16.stentor.v1.BotCommandR\bcommands\"\x15\n" +
-	"\x13SetCommandsResponse\"\xbc\x01\n" +
+	"\x13SetCommandsResponse\"\x94\x02\n" +
 	"\x14SetBotWebhookRequest\x12\x10\n" +
 	"\x03url\x18\x01 \x01(\tR\x03url\x12\x1a\n" +
 	"\btelegram\x18\x02 \x01(\bR\btelegram\x12\x16\n" +
 	"\x06secret\x18\x03 \x01(\tR\x06secret\x12C\n" +
 	"\x0fallowed_updates\x18\x04 \x01(\v2\x1a.stentor.v1.AllowedUpdatesR\x0eallowedUpdates\x12\x19\n" +
-	"\bkeep_url\x18\x05 \x01(\bR\akeepUrl\"&\n" +
+	"\bkeep_url\x18\x05 \x01(\bR\akeepUrl\x12'\n" +
+	"\x0fmax_connections\x18\x06 \x01(\rR\x0emaxConnections\x12-\n" +
+	"\x12certificate_sha256\x18\a \x01(\fR\x11certificateSha256\"&\n" +
 	"\x0eAllowedUpdates\x12\x14\n" +
 	"\x05types\x18\x01 \x03(\tR\x05types\"\x17\n" +
 	"\x15SetBotWebhookResponse\"\x9e\x01\n" +
@@ -30149,10 +30193,12 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x16\n" +
 	"\x06length\x18\x02 \x01(\rR\x06length\".\n" +
 	"\x14ResolveNumberRequest\x12\x16\n" +
-	"\x06number\x18\x01 \x01(\x12R\x06number\"O\n" +
+	"\x06number\x18\x01 \x01(\x12R\x06number\"n\n" +
 	"\x15ResolveNumberResponse\x12\"\n" +
 	"\fconversation\x18\x01 \x01(\tR\fconversation\x12\x12\n" +
-	"\x04user\x18\x02 \x01(\tR\x04user\"r\n" +
+	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1d\n" +
+	"\n" +
+	"applied_ms\x18\x03 \x01(\x04R\tappliedMs\"r\n" +
 	"\x0fGetCardsRequest\x12\"\n" +
 	"\fconversation\x18\x01 \x01(\tR\fconversation\x12\x12\n" +
 	"\x04seqs\x18\x02 \x03(\x04R\x04seqs\x12'\n" +
@@ -30366,7 +30412,7 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x0fBOT_SCOPE_FILES\x10\x03\x12\x16\n" +
 	"\x12BOT_SCOPE_READ_ALL\x10\x04\x12\x14\n" +
 	"\x10BOT_SCOPE_MANAGE\x10\x05\x12\x16\n" +
-	"\x12BOT_SCOPE_PAYMENTS\x10\x06*\xb0\x02\n" +
+	"\x12BOT_SCOPE_PAYMENTS\x10\x06*\xed\x02\n" +
 	"\rBotUpdateKind\x12\x1f\n" +
 	"\x1bBOT_UPDATE_KIND_UNSPECIFIED\x10\x00\x12\x1b\n" +
 	"\x17BOT_UPDATE_KIND_MESSAGE\x10\x01\x12\x18\n" +
@@ -30377,7 +30423,10 @@ const file_stentor_v1_api_proto_rawDesc = "" +
 	"\x1bBOT_UPDATE_KIND_PARTICIPANT\x10\x06\x12\x18\n" +
 	"\x14BOT_UPDATE_KIND_VOTE\x10\a\x12\x18\n" +
 	"\x14BOT_UPDATE_KIND_CARD\x10\b\x12\x1c\n" +
-	"\x18BOT_UPDATE_KIND_CHECKOUT\x10\t2\xfe\x13\n" +
+	"\x18BOT_UPDATE_KIND_CHECKOUT\x10\t\x12\x1c\n" +
+	"\x18BOT_UPDATE_KIND_REACTION\x10\n" +
+	"\x12\x1d\n" +
+	"\x19BOT_UPDATE_KIND_APPLICANT\x10\v2\xfe\x13\n" +
 	"\rConversations\x12E\n" +
 	"\x06Create\x12\x19.stentor.v1.CreateRequest\x1a\x1a.stentor.v1.CreateResponse\"\x04\xc8\xf3\x18\x03\x12^\n" +
 	"\x0eAddParticipant\x12\x1e.stentor.v1.ParticipantRequest\x1a\x1f.stentor.v1.ParticipantResponse\"\v\xc8\xf3\x18\x03\xd2\xf3\x18\x03add\x12d\n" +

@@ -94,7 +94,8 @@ type Hello struct {
 	// Also send CursorsMoved when another device moves the user's read cursor. These frames can be lost, and none are
 	// sent below apply level 5 or with `only_listed`.
 	WithReadPositions bool   `protobuf:"varint,280,opt,name=with_read_positions,json=withReadPositions,proto3" json:"with_read_positions,omitempty"`
-	DeviceKind        string `protobuf:"bytes,120,opt,name=device_kind,json=deviceKind,proto3" json:"device_kind,omitempty"` // such as `mobile`, for `Policy.devices_per_kind`; a kind in the token takes precedence
+	DeviceKind        string `protobuf:"bytes,120,opt,name=device_kind,json=deviceKind,proto3" json:"device_kind,omitempty"`                      // such as `mobile`, for `Policy.devices_per_kind`; a kind in the token takes precedence
+	WithLargeHeaders  bool   `protobuf:"varint,740,opt,name=with_large_headers,json=withLargeHeaders,proto3" json:"with_large_headers,omitempty"` // the device reads event headers above 4 KiB; others get only the first buttons of such an event
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -204,6 +205,13 @@ func (x *Hello) GetDeviceKind() string {
 		return x.DeviceKind
 	}
 	return ""
+}
+
+func (x *Hello) GetWithLargeHeaders() bool {
+	if x != nil {
+		return x.WithLargeHeaders
+	}
+	return false
 }
 
 type Cursor struct {
@@ -2752,18 +2760,21 @@ func (x *ReactRequest) GetUser() string {
 
 // Refused with PERMISSION_DENIED (another user's event), BAD_KIND (not a message or action), or UNKNOWN_EVENT (as in
 // ReactRequest). The content and `client_id` are validated as in Send. Refused with POLL_HAS_VOTES if it would change
-// the question, the options or the rules of a poll that has votes.
+// the question, the options or the rules of a poll that has votes. An anonymous poll stays one (BAD_KIND).
 type EditRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
-	Seq           uint64                 `protobuf:"varint,2,opt,name=seq,proto3" json:"seq,omitempty"`                                   // of the event
-	ContentType   string                 `protobuf:"bytes,3,opt,name=content_type,json=contentType,proto3" json:"content_type,omitempty"` // empty: text/plain; charset=utf-8
-	Text          string                 `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
-	Body          []byte                 `protobuf:"bytes,5,opt,name=body,proto3" json:"body,omitempty"`                                                                                 // instead of the text
-	ClientId      string                 `protobuf:"bytes,6,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`                                                         // optional idempotency key of 1-64 bytes; a retry returns the first response
-	Entities      []*TextEntity          `protobuf:"bytes,7,rep,name=entities,proto3" json:"entities,omitempty"`                                                                         // of the new text
-	Fields        map[string]string      `protobuf:"bytes,190,rep,name=fields,proto3" json:"fields,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // as in Send; they replace all fields of the message
-	ExpectEpoch   *uint64                `protobuf:"varint,520,opt,name=expect_epoch,json=expectEpoch,proto3,oneof" json:"expect_epoch,omitempty"`                                       // as in Send
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Conversation string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
+	Seq          uint64                 `protobuf:"varint,2,opt,name=seq,proto3" json:"seq,omitempty"`                                   // of the event
+	ContentType  string                 `protobuf:"bytes,3,opt,name=content_type,json=contentType,proto3" json:"content_type,omitempty"` // empty: text/plain; charset=utf-8
+	Text         string                 `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
+	Body         []byte                 `protobuf:"bytes,5,opt,name=body,proto3" json:"body,omitempty"`                                                                                 // instead of the text
+	ClientId     string                 `protobuf:"bytes,6,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`                                                         // optional idempotency key of 1-64 bytes; a retry returns the first response
+	Entities     []*TextEntity          `protobuf:"bytes,7,rep,name=entities,proto3" json:"entities,omitempty"`                                                                         // of the new text
+	Fields       map[string]string      `protobuf:"bytes,190,rep,name=fields,proto3" json:"fields,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // as in Send; they replace all fields of the message
+	ExpectEpoch  *uint64                `protobuf:"varint,520,opt,name=expect_epoch,json=expectEpoch,proto3,oneof" json:"expect_epoch,omitempty"`                                       // as in Send
+	// Uploads, as in Send, that replace the message's files; empty: those stay. The first 100 replaced ones stay readable until
+	// the message is deleted. Needs apply level 6 (NOT_BUILT), and a conversation that is not encrypted.
+	Files         []string `protobuf:"bytes,740,rep,name=files,proto3" json:"files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2859,6 +2870,13 @@ func (x *EditRequest) GetExpectEpoch() uint64 {
 		return *x.ExpectEpoch
 	}
 	return 0
+}
+
+func (x *EditRequest) GetFiles() []string {
+	if x != nil {
+		return x.Files
+	}
+	return nil
 }
 
 // Refused with PERMISSION_DENIED (another user's event, unless the caller is an admin or owner of a group or channel),
@@ -8863,7 +8881,7 @@ var File_stentor_v1_client_proto protoreflect.FileDescriptor
 const file_stentor_v1_client_proto_rawDesc = "" +
 	"\n" +
 	"\x17stentor/v1/client.proto\x12\n" +
-	"stentor.v1\x1a\x16stentor/v1/event.proto\"\xf5\x02\n" +
+	"stentor.v1\x1a\x16stentor/v1/event.proto\"\xa4\x03\n" +
 	"\x05Hello\x12\x1f\n" +
 	"\vmin_version\x18\x01 \x01(\rR\n" +
 	"minVersion\x12\x1f\n" +
@@ -8878,7 +8896,8 @@ const file_stentor_v1_client_proto_rawDesc = "" +
 	"\rwith_erasures\x18\x96\x01 \x01(\bR\fwithErasures\x12/\n" +
 	"\x13with_read_positions\x18\x98\x02 \x01(\bR\x11withReadPositions\x12\x1f\n" +
 	"\vdevice_kind\x18x \x01(\tR\n" +
-	"deviceKind\">\n" +
+	"deviceKind\x12-\n" +
+	"\x12with_large_headers\x18\xe4\x05 \x01(\bR\x10withLargeHeaders\">\n" +
 	"\x06Cursor\x12\"\n" +
 	"\fconversation\x18\x01 \x01(\tR\fconversation\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\"\x9a\x02\n" +
@@ -9097,7 +9116,7 @@ const file_stentor_v1_client_proto_rawDesc = "" +
 	"\breaction\x18\x03 \x01(\tR\breaction\x12\x16\n" +
 	"\x06remove\x18\x04 \x01(\bR\x06remove\x12\x1b\n" +
 	"\tclient_id\x18\x05 \x01(\tR\bclientId\x12\x13\n" +
-	"\x04user\x18\xa0\x01 \x01(\tR\x04user\"\x92\x03\n" +
+	"\x04user\x18\xa0\x01 \x01(\tR\x04user\"\xa9\x03\n" +
 	"\vEditRequest\x12\"\n" +
 	"\fconversation\x18\x01 \x01(\tR\fconversation\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12!\n" +
@@ -9107,7 +9126,8 @@ const file_stentor_v1_client_proto_rawDesc = "" +
 	"\tclient_id\x18\x06 \x01(\tR\bclientId\x122\n" +
 	"\bentities\x18\a \x03(\v2\x16.stentor.v1.TextEntityR\bentities\x12<\n" +
 	"\x06fields\x18\xbe\x01 \x03(\v2#.stentor.v1.EditRequest.FieldsEntryR\x06fields\x12'\n" +
-	"\fexpect_epoch\x18\x88\x04 \x01(\x04H\x00R\vexpectEpoch\x88\x01\x01\x1a9\n" +
+	"\fexpect_epoch\x18\x88\x04 \x01(\x04H\x00R\vexpectEpoch\x88\x01\x01\x12\x15\n" +
+	"\x05files\x18\xe4\x05 \x03(\tR\x05files\x1a9\n" +
 	"\vFieldsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x0f\n" +

@@ -978,9 +978,9 @@ type EventHeader struct {
 	Fields            map[string]string      `protobuf:"bytes,190,rep,name=fields,proto3" json:"fields,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // custom fields; part of the content
 	Silent            bool                   `protobuf:"varint,191,opt,name=silent,proto3" json:"silent,omitempty"`                                                                          // not counted as unread; `message_no` is that of the message before it
 	System            bool                   `protobuf:"varint,192,opt,name=system,proto3" json:"system,omitempty"`                                                                          // sent by an admin token as a message of the application
-	// About a ban, a join link or an applicant: only for those who may list them. Set since apply level 5.
+	// About a ban, a join link or an applicant: only for those who may list them. Set since apply level 5. Of a vote: anonymous.
 	Confidential  bool          `protobuf:"varint,150,opt,name=confidential,proto3" json:"confidential,omitempty"`
-	Files         []*Attachment `protobuf:"bytes,210,rep,name=files,proto3" json:"files,omitempty"` // part of the content; an edit keeps them
+	Files         []*Attachment `protobuf:"bytes,210,rep,name=files,proto3" json:"files,omitempty"` // part of the content; an edit without any keeps the message's
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1276,6 +1276,7 @@ type Event struct {
 	Files             []*Attachment     `protobuf:"bytes,210,rep,name=files,proto3" json:"files,omitempty"`                                                                             // the message's files; Files/Get returns their names and addresses
 	Call              *CallChange       `protobuf:"bytes,500,opt,name=call,proto3" json:"call,omitempty"`                                                                               // of RELATION_CALL
 	Card              *CardChange       `protobuf:"bytes,540,opt,name=card,proto3" json:"card,omitempty"`                                                                               // of RELATION_CARD
+	Anonymous         bool              `protobuf:"varint,740,opt,name=anonymous,proto3" json:"anonymous,omitempty"`                                                                    // of a vote in an anonymous poll: other users get it without `sender` and `choices`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1627,6 +1628,13 @@ func (x *Event) GetCard() *CardChange {
 		return x.Card
 	}
 	return nil
+}
+
+func (x *Event) GetAnonymous() bool {
+	if x != nil {
+		return x.Anonymous
+	}
+	return false
 }
 
 type isEvent_Content interface {
@@ -2209,7 +2217,8 @@ func (x *Details) GetOpenTo() string {
 
 // The result of a poll. A poll is a message of type application/vnd.stentor.poll+json with the body {"question":…,
 // "options":[…], "choices":1, "ends_ms":…}. The last two keys are optional: how many options a voter can choose, and
-// when the poll ends. It has up to 100 options. A message with an invalid body is no poll.
+// when the poll ends. It has up to 100 options. A message with an invalid body is no poll. With "anonymous":true, no user
+// learns who has voted. With "final":true, a vote cannot be changed. Both need apply level 6 (NOT_BUILT).
 type PollResult struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Votes  []uint32               `protobuf:"varint,1,rep,packed,name=votes,proto3" json:"votes,omitempty"` // votes per option; trailing options without votes can be missing
@@ -3473,7 +3482,7 @@ const file_stentor_v1_event_proto_rawDesc = "" +
 	"\x05files\x18\xd2\x01 \x03(\v2\x16.stentor.v1.AttachmentR\x05files\x1a9\n" +
 	"\vFieldsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xda\f\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf9\f\n" +
 	"\x05Event\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12)\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x15.stentor.v1.EventKindR\x04kind\x12\x16\n" +
@@ -3523,7 +3532,8 @@ const file_stentor_v1_event_proto_rawDesc = "" +
 	"\x06system\x18\xc0\x01 \x01(\bR\x06system\x12-\n" +
 	"\x05files\x18\xd2\x01 \x03(\v2\x16.stentor.v1.AttachmentR\x05files\x12+\n" +
 	"\x04call\x18\xf4\x03 \x01(\v2\x16.stentor.v1.CallChangeR\x04call\x12+\n" +
-	"\x04card\x18\x9c\x04 \x01(\v2\x16.stentor.v1.CardChangeR\x04card\x1a9\n" +
+	"\x04card\x18\x9c\x04 \x01(\v2\x16.stentor.v1.CardChangeR\x04card\x12\x1d\n" +
+	"\tanonymous\x18\xe4\x05 \x01(\bR\tanonymous\x1a9\n" +
 	"\vFieldsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\t\n" +

@@ -12,7 +12,15 @@ export interface Button {
 }
 
 export type Content =
-  | { type: "poll"; question: string; options: string[]; choices?: number; ends_ms?: number }
+  | {
+      type: "poll";
+      question: string;
+      options: string[];
+      choices?: number;
+      ends_ms?: number;
+      anonymous?: boolean;
+      final?: boolean;
+    }
   | { type: "location"; latitude: number; longitude: number; name?: string; live_until_ms?: number }
   | { type: "contact"; name: string; user?: string; phone?: string; email?: string }
   | { type: "sticker"; picture: string; emoji?: string }

@@ -32,8 +32,9 @@ export function relate(event: Event, later: Event, user: string): Event {
   switch (later.relation) {
     case Relation.EDIT: {
       const { content, contentType, entities, fields, seq } = later;
+      const { files } = later.files.length ? later : event;
       return seq > event.editedSeq && !later.deleted
-        ? { ...event, content, contentType, entities, fields, editedSeq: seq }
+        ? { ...event, content, contentType, entities, fields, files, editedSeq: seq }
         : event;
     }
     case Relation.DELETED:

@@ -1,6 +1,7 @@
 //! Parses the JSON body of a poll. A body that clients could not display as a poll is an ordinary message.
 
 use serde::Deserialize;
+use serde_json::Value;
 use stentor_engine::conversation::relate::poll::OPTIONS;
 use stentor_proto::internal::PollRules;
 
@@ -15,6 +16,11 @@ struct Poll {
     choices: u32,
     #[serde(default)]
     ends_ms: u64,
+    /// This and the next take any JSON, since earlier releases ignored them.
+    #[serde(default)]
+    anonymous: Value,
+    #[serde(default, rename = "final")]
+    is_final: Value,
 }
 
 fn one() -> u32 {
@@ -32,8 +38,14 @@ fn parse(content_type: &[u8], body: &[u8]) -> Option<Poll> {
 
 /// What a poll allows; `None` for what is none.
 pub(crate) fn rules(content_type: &[u8], body: &[u8]) -> Option<PollRules> {
-    let Poll { options, choices, ends_ms, .. } = parse(content_type, body)?;
-    Some(PollRules { options: options.len() as u32, choices, ends_ms })
+    let Poll { options, choices, ends_ms, anonymous, is_final, .. } = parse(content_type, body)?;
+    let (anonymous, is_final) = (anonymous == true, is_final == true);
+    Some(PollRules { options: options.len() as u32, choices, ends_ms, anonymous, is_final })
+}
+
+/// Whether it is an anonymous poll.
+pub(crate) fn is_anonymous(content_type: &[u8], body: &[u8]) -> bool {
+    rules(content_type, body).is_some_and(|rules| rules.anonymous)
 }
 
 /// A poll's question; `None` for what is none.
@@ -53,9 +65,12 @@ mod tests {
     #[test]
     fn only_a_question_with_options_is_a_poll() {
         let rules_of = |body: &str| rules(POLL.as_bytes(), body.as_bytes());
-        let told = |options, choices, ends_ms| Some(PollRules { options, choices, ends_ms });
+        let told = |options, choices, ends_ms| Some(PollRules { options, choices, ends_ms, ..PollRules::default() });
         assert_eq!(rules_of(r#"{"question":"tea?","options":["yes","no"]}"#), told(2, 1, 0));
-        assert_eq!(rules_of(r#"{"question":"?","options":["a"],"choices":3,"ends_ms":9,"more":1}"#), told(1, 3, 9));
+        assert_eq!(
+            rules_of(r#"{"question":"?","options":["a"],"choices":3,"ends_ms":9,"anonymous":"no"}"#),
+            told(1, 3, 9)
+        );
         let many = format!(r#"{{"question":"?","options":{:?}}}"#, vec!["x"; OPTIONS as usize + 1]);
         for bad in [
             "",

@@ -367,6 +367,8 @@ pub struct PushRun {
     pub live_at: Option<Seq>,
     /// Some event has lost its content. Only a push that was read from the history can have one.
     pub has_erased: bool,
+    /// Some event has a header that released devices cannot read.
+    pub has_large_header: bool,
     /// The events that are no messages, which some readers may not get.
     pub restricted: Vec<Restricted>,
 }
@@ -402,6 +404,7 @@ pub fn run_of_records(records: &[Bytes]) -> Result<PushRun, BadRun> {
         }
         run.last = seq;
         run.has_erased |= header.erased;
+        run.has_large_header |= record::has_large_header(record);
         if header.relation() == Relation::Restricted || header.kind() == EventKind::ParticipantAdded {
             run.access_changes.push(header.subject.clone());
         }

@@ -73,7 +73,7 @@ pub fn is_link(address: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use stentor_proto::{Bytes, record::MAX_HEADER_BYTES, v1::EventHeader};
+    use stentor_proto::{Bytes, record::SMALL_HEADER_BYTES, v1::EventHeader};
 
     use super::*;
 
@@ -85,6 +85,6 @@ mod tests {
         assert_eq!(check(&entities, b"a\xff").map_err(Reason::from), Err(Reason::BadEntity));
         let [sender, device, client_id, content_type] = [128, 64, 64, 128].map(|bytes| Bytes::from(vec![b'x'; bytes]));
         let header = EventHeader { sender, device, client_id, content_type, entities, ..EventHeader::default() };
-        assert!(header.encoded_len() < MAX_HEADER_BYTES - 1_024, "{}", header.encoded_len());
+        assert!(header.encoded_len() < SMALL_HEADER_BYTES - 1_024, "{}", header.encoded_len());
     }
 }

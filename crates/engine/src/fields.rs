@@ -1,5 +1,5 @@
 //! Validates the custom fields of a message, for both `apply` and the SDK. Fields and entities share one size limit, since
-//! both are stored in the event's header, and released clients reject a header above 4 KiB.
+//! both are stored in the event's header.
 
 use std::collections::BTreeMap;
 
@@ -23,14 +23,18 @@ pub const BUTTONS: &str = "stentor.buttons";
 pub const SOURCE_ID: &str = "stentor.source_id";
 /// The field with a bot's reply keyboard.
 pub const KEYBOARD: &str = "stentor.keyboard";
+/// The field with the author of a forwarded message, as its sender states it.
+pub const FORWARDED_FROM: &str = "stentor.forwarded_from";
 
-/// Fields of one message. This and the next three are frozen: other values need a new apply level.
+/// Fields of one message. This and the next four are frozen: other values need a new apply level.
 const FIELDS: usize = 32;
 const NAME_BYTES: usize = 64;
 /// Names, values and encoded entities together.
 const BYTES: usize = 2 * 1024;
 /// The same with buttons or a keyboard, including tags and lengths: all that the largest header leaves.
-const BYTES_WITH_BUTTONS: usize = 3_000;
+pub const BYTES_WITH_BUTTONS: usize = 15_000;
+/// The same in a small header, which is all that apply level 5 has.
+pub const SMALL_BYTES_WITH_BUTTONS: usize = 3_000;
 /// An upper bound of the tags and lengths around one entity.
 const ENTITY_OVERHEAD_BYTES: usize = 4;
 /// An upper bound of the tags and lengths around one field in a header.
@@ -41,6 +45,15 @@ const FIELD_OVERHEAD_BYTES: usize = 9;
 /// # Errors
 /// [`Reason::BadFields`].
 pub fn check(fields: &BTreeMap<String, String>, entities: &[TextEntity]) -> Result<(), Refusal> {
+    check_within(fields, entities, BYTES_WITH_BUTTONS)
+}
+
+/// As [`check`], with an apply level's limit for a message with buttons.
+pub(crate) fn check_within(
+    fields: &BTreeMap<String, String>,
+    entities: &[TextEntity],
+    bytes_with_buttons: usize,
+) -> Result<(), Refusal> {
     if fields.is_empty() {
         return Ok(());
     }
@@ -56,8 +69,8 @@ pub fn check(fields: &BTreeMap<String, String>, entities: &[TextEntity]) -> Resu
         "bytes together with `entities`",
     )?;
     if button_bytes > 0 {
-        let bytes = header_bytes(fields) + entity_bytes + entities.len() * ENTITY_OVERHEAD_BYTES;
-        reason.at_most("fields", bytes, BYTES_WITH_BUTTONS, "bytes together with buttons and `entities`")?;
+        let bytes = header_bytes(fields) + entity_header_bytes(entities);
+        reason.at_most("fields", bytes, bytes_with_buttons, "bytes together with buttons and `entities`")?;
     }
     #[cfg(feature = "server")]
     crate::bot::buttons::check(fields)?;
@@ -66,13 +79,18 @@ pub fn check(fields: &BTreeMap<String, String>, entities: &[TextEntity]) -> Resu
             let expected = format!("1 to {NAME_BYTES} bytes without control characters");
             return Err(reason.invalid("fields", format!("keyed by {}", quoted(name)), expected));
         }
-        check_text(reason, "fields", value, BYTES_WITH_BUTTONS, true)
+        check_text(reason, "fields", value, bytes_with_buttons, true)
     })
 }
 
 /// An upper bound of the bytes that the fields add to an event's header.
 pub fn header_bytes(fields: &BTreeMap<String, String>) -> usize {
     text_bytes(fields) + fields.len() * FIELD_OVERHEAD_BYTES
+}
+
+/// The same for entities.
+pub(crate) fn entity_header_bytes(entities: &[TextEntity]) -> usize {
+    entities.iter().map(|entity| entity.encoded_len() + ENTITY_OVERHEAD_BYTES).sum()
 }
 
 fn text_bytes(fields: &BTreeMap<String, String>) -> usize {
@@ -83,7 +101,7 @@ fn text_bytes(fields: &BTreeMap<String, String>) -> usize {
 mod tests {
     use stentor_proto::{
         Bytes,
-        record::MAX_HEADER_BYTES,
+        record::{MAX_HEADER_BYTES, SMALL_HEADER_BYTES},
         v1::{Attachment, EntityKind, EventHeader},
     };
 
@@ -112,15 +130,19 @@ mod tests {
     #[test]
     fn the_largest_header_with_buttons_fits_into_a_record() {
         let padded = |bytes| BTreeMap::from([(BUTTONS.to_owned(), format!("{:bytes$}", r#"{"rows":[]}"#))]);
-        let most = BYTES_WITH_BUTTONS - BUTTONS.len() - FIELD_OVERHEAD_BYTES;
-        assert_eq!([most, most + 1].map(|bytes| check(&padded(bytes), &[]).is_ok()), [true, false]);
-        let long = |bytes| Bytes::from(vec![b'x'; bytes]);
-        let (sender, device, client_id, content_type) = (long(128), long(64), long(64), long(128));
-        let file = Attachment { id: "0".repeat(32), kind: 1, width: u32::MAX, height: u32::MAX };
-        let (fields, files) = (padded(most), vec![file; 10]);
-        let header = EventHeader { fields, files, sender, device, client_id, content_type, ..Default::default() };
-        // A message has 11 numbers and 4 flags or kinds.
-        assert!(header.encoded_len() + 11 * 12 + 4 * 3 <= MAX_HEADER_BYTES, "{}", header.encoded_len());
+        for (limit, max_header) in
+            [(BYTES_WITH_BUTTONS, MAX_HEADER_BYTES), (SMALL_BYTES_WITH_BUTTONS, SMALL_HEADER_BYTES)]
+        {
+            let most = limit - BUTTONS.len() - FIELD_OVERHEAD_BYTES;
+            assert_eq!([most, most + 1].map(|bytes| check_within(&padded(bytes), &[], limit).is_ok()), [true, false]);
+            let long = |bytes| Bytes::from(vec![b'x'; bytes]);
+            let (sender, device, client_id, content_type) = (long(128), long(64), long(64), long(128));
+            let file = Attachment { id: "0".repeat(32), kind: 1, width: u32::MAX, height: u32::MAX };
+            let (fields, files) = (padded(most), vec![file; 10]);
+            let header = EventHeader { fields, files, sender, device, client_id, content_type, ..Default::default() };
+            // A message has 11 numbers and 4 flags or kinds.
+            assert!(header.encoded_len() + 11 * 12 + 4 * 3 <= max_header, "{}", header.encoded_len());
+        }
     }
 
     #[test]
@@ -131,6 +153,6 @@ mod tests {
         let (sender, device, client_id, content_type) = (long(128), long(64), long(64), long(128));
         let header = EventHeader { fields, entities, sender, device, client_id, content_type, ..Default::default() };
         // Room for 32 numeric fields of the largest size.
-        assert!(header.encoded_len() + 32 * 12 < MAX_HEADER_BYTES, "{}", header.encoded_len());
+        assert!(header.encoded_len() + 32 * 12 < SMALL_HEADER_BYTES, "{}", header.encoded_len());
     }
 }

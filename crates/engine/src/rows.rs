@@ -146,6 +146,9 @@ impl Row {
             }
             Self::Participant(row) => row.own.iter_mut().for_each(|own| own.waiting = None),
             Self::UserConversation(row) => row.resend_seq = 0,
+            Self::Related(row) => row.anonymous = false,
+            Self::BotNumber(row) => row.applied_ms = 0,
+            Self::Attached(row) => (row.edited, row.replaced) = (false, Vec::new()),
             Self::BotInbox(row) => (row.short_base, row.short_floor) = (0, 0),
             Self::Payments(row) => row.attempts.iter_mut().for_each(|attempt| attempt.salt = 0),
             _ => {}

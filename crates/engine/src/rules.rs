@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 
 use stentor_proto::ids::ApplyLevel;
 
-use crate::{limits, planner::META_REPLICAS};
+use crate::{fields, limits, planner::META_REPLICAS};
 
 /// The limits at one apply level.
 #[derive(Debug, PartialEq, Eq)]
@@ -14,6 +14,8 @@ pub struct Rules {
     pub body_bytes: usize,
     /// Bytes of a content type; real ones with parameters stay below 100.
     pub content_type_bytes: usize,
+    /// Bytes of the fields and entities of a message with buttons.
+    pub bytes_with_buttons: usize,
     /// Sends in one run.
     pub run_sends: usize,
     /// Items that one `OutboxDone` removes.
@@ -87,6 +89,7 @@ pub struct Rules {
 const FIRST: Rules = Rules {
     body_bytes: 1024 * 1024,
     content_type_bytes: 128,
+    bytes_with_buttons: fields::SMALL_BYTES_WITH_BUTTONS,
     run_sends: 128,
     outbox_done_items: 1_024,
     cursor_moves: 512,
@@ -122,8 +125,11 @@ const FIRST: Rules = Rules {
     revocations: 10_000,
 };
 
-/// Level 4 and later: old stays and devices are evicted instead of locking their user out. Frozen.
+/// Levels 4 and 5: old stays and devices are evicted instead of locking their user out. Frozen.
 const FOURTH: Rules = Rules { stays_make_room: true, devices: 512, ..FIRST };
+
+/// Level 6 and later: keyboards can be as large as Telegram's.
+const SIXTH: Rules = Rules { bytes_with_buttons: fields::BYTES_WITH_BUTTONS, ..FOURTH };
 
 /// The level of release 0.2.0. It adds operations, and evicts old devices, stays and conversations at their limits.
 pub const LEVEL_4: ApplyLevel = ApplyLevel(4);
@@ -152,7 +158,11 @@ pub const CALL_ADMITTED_USERS: usize = 256;
 impl Rules {
     /// The limits at a level.
     pub fn at(level: ApplyLevel) -> &'static Self {
-        if level < LEVEL_4 { &FIRST } else { &FOURTH }
+        match level {
+            _ if level < LEVEL_4 => &FIRST,
+            _ if level < LEVEL_6 => &FOURTH,
+            _ => &SIXTH,
+        }
     }
 }
 
@@ -182,6 +192,7 @@ mod tests {
                 Rules {
                     body_bytes: 1_048_576,
                     content_type_bytes: 128,
+                    bytes_with_buttons: 3_000,
                     run_sends: 128,
                     outbox_done_items: 1_024,
                     cursor_moves: 512,
@@ -225,6 +236,6 @@ mod tests {
             revocations: 10_000,
             ..FIRST
         };
-        assert_eq!(Rules::at(ApplyLevel(4)), &fourth);
+        assert_eq!([LEVEL_4, LEVEL_5].map(Rules::at), [&fourth; 2]);
     }
 }

@@ -128,12 +128,16 @@ impl Router {
     /// Queues the updates of these entries, and returns how many there were.
     async fn route(&self, items: Vec<FeedItem>, members: &mut Members) -> Result<usize, Refusal> {
         let mut batches: BTreeMap<String, Batch> = BTreeMap::new();
+        let mut allowed = self.settings.bots.iter().flat_map(|stored| &stored.allowed_updates);
+        let wants_reactions = allowed.any(|it| it == audience::REACTIONS);
         for entry in items.into_iter().filter_map(|item| item.entry) {
             if entry.event.as_ref().is_none_or(|event| audience::changes_members(event, |user| self.is_bot(user))) {
                 members.remove(&entry.conversation);
             }
             let (kind, FeedEntry { conversation, event, .. }) = (entry.conversation_kind(), entry);
-            if let Some(event) = event.filter(|event| audience::may_matter(event, |user| self.is_bot(user))) {
+            if let Some(event) =
+                event.filter(|event| audience::may_matter(event, wants_reactions, |user| self.is_bot(user)))
+            {
                 let batch = batches.entry(conversation).or_default();
                 batch.kind = kind;
                 batch.events.push(event);
@@ -202,13 +206,15 @@ impl Router {
         let mut updates = Vec::new();
         for member in members {
             let Some(bot) = scope::bot(&self.settings, &member.user) else { continue };
+            let allowed = scope::allowed_updates(&self.settings, &bot.user);
             let seqs = batch.events.iter().map(|event| event.seq);
             for event in
                 seqs.filter(|&seq| audience::was_present(member, seq, &batch.events)).filter_map(|seq| known.get(&seq))
             {
                 let answers_bot = audience::answers_bot(bot, event, &known);
-                let update =
-                    audience::update(bot, (conversation, batch.kind), event, answers_bot, |user| self.is_bot(user));
+                let update = audience::update((bot, allowed), (conversation, batch.kind), event, answers_bot, |user| {
+                    self.is_bot(user)
+                });
                 updates.extend(update.map(|update| (bot.user.clone(), update)));
             }
         }

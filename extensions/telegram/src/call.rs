@@ -15,16 +15,20 @@ use stentor_gateway::extension::BotFiles;
 use stentor_proto::{
     ids::AppId,
     internal::StoredBot,
-    method::{Method, bots},
+    method::{Method, bots, conversations, users},
     reason::Reason,
     v1::{
-        Bot, BotScope, Conversation, ConversationKind, Event, File, HistoryRequest, ResolveNumberRequest, ShowRequest,
+        Bot, BotScope, Conversation, ConversationKind, CreateRequest, Event, File, GetProfilesRequest, HistoryRequest,
+        Relation, ResolveNumberRequest, ShowRequest,
     },
 };
 use stentor_queue::Owner;
 use stentor_transport::token::{self, Caller};
 
-use crate::{Error, Params, markup, methods, objects::Scene};
+use crate::{Error, Params, markup, methods, objects::Scene, options};
+
+/// How long a bot can write first to a user who has asked to join.
+const APPLICANT_MS: u64 = 60 * 60 * 1_000;
 
 /// The caller of a bot's token. Other tokens are not accepted in a path.
 pub(crate) async fn authenticate(handlers: &Handlers, token: &str) -> Result<Caller, Error> {
@@ -63,6 +67,8 @@ pub struct Call<'a> {
     pub(crate) bot: Arc<Bot>,
     pub(crate) files: Option<&'a BotFiles<'a>>,
     pub(crate) params: Params,
+    /// The host and port to which the bot has sent the call; empty in a webhook's response.
+    pub(crate) host: &'a str,
 }
 
 /// The conversation of a `chat_id`.
@@ -94,12 +100,35 @@ impl<'a> Call<'a> {
         params: Params,
     ) -> Result<Self, Error> {
         let bot = caller.bot.clone().ok_or_else(Error::unauthorized)?;
-        Ok(Self { handlers, caller, bot, files, params })
+        Ok(Self { handlers, caller, bot, files, params, host: "" })
     }
 
     /// Runs a method, and returns its `result`.
     pub async fn run(&self, method: &str) -> Result<Value, Error> {
-        methods::find(self, method)?.await
+        let running = methods::find(self, method)?;
+        options::check(&self.params)?;
+        match running.await {
+            Err(error)
+                if error.is(Reason::UnknownConversation) && error.status == 403 && self.meet_applicant().await? =>
+            {
+                methods::find(self, method)?.await
+            }
+            result => result,
+        }
+    }
+
+    /// Starts the direct conversation of `chat_id` if its user has lately asked to join a chat, as for a question before the
+    /// approval. Returns whether it did.
+    async fn meet_applicant(&self) -> Result<bool, Error> {
+        let Ok(Some(number)) = self.params.number("chat_id") else { return Ok(false) };
+        let resolved = self.api::<bots::ResolveNumber>(ResolveNumberRequest { number }).await?;
+        if self.now_ms().saturating_sub(resolved.applied_ms) > APPLICANT_MS {
+            return Ok(false);
+        }
+        let (kind, participants) = (ConversationKind::Direct.into(), vec![resolved.user]);
+        self.api::<conversations::Create>(CreateRequest { kind, participants, ..CreateRequest::default() })
+            .await
+            .map(|_| true)
     }
 
     /// Calls Stentor's API as the bot.
@@ -131,16 +160,16 @@ impl<'a> Call<'a> {
     }
 
     pub(crate) async fn chat(&self) -> Result<Chat, Error> {
-        self.chat_in("chat_id").await
+        self.chat_in(&self.params, "chat_id").await
     }
 
     /// The chat in a parameter: a number, or `@` and a conversation's id.
-    pub(crate) async fn chat_in(&self, name: &str) -> Result<Chat, Error> {
-        let given = self.params.required(name)?;
+    pub(crate) async fn chat_in(&self, params: &Params, name: &str) -> Result<Chat, Error> {
+        let given = params.required(name)?;
         let id = match given.strip_prefix('@') {
             Some(id) => id.to_owned(),
             None => {
-                let number = self.params.required_number(name).map_err(|_| Error::bad("chat not found"))?;
+                let number = params.required_number(name).map_err(|_| Error::bad("chat not found"))?;
                 self.api::<bots::ResolveNumber>(ResolveNumberRequest { number }).await?.conversation
             }
         };
@@ -170,9 +199,18 @@ impl<'a> Call<'a> {
 
     /// The message of `message_id`, whatever the bot's scopes. Its content must pass [`Self::may_read`] before the bot gets it.
     pub(crate) async fn message(&self, chat: &Chat, verb: &str) -> Result<Event, Error> {
-        let id = self.params.required_number("message_id")?;
-        Budget::of_caller(&**self.handlers.cluster(), self.caller).admit(Cost::of(Meter::Calls, 1))?;
-        let seq = self.seq_of(chat, id).await?;
+        let seq = self.seq_of(chat, self.params.required_number("message_id")?).await?;
+        self.find_message(chat, seq).await?.ok_or_else(|| Error::bad(format!("message to {verb} not found")))
+    }
+
+    /// Charges what bypasses [`Self::api`] to the bot's rates.
+    pub(crate) fn charge(&self, meter: Meter) -> Result<(), Error> {
+        Ok(Budget::of_caller(&**self.handlers.cluster(), self.caller).admit(Cost::of(meter, 1))?)
+    }
+
+    /// As [`Self::message`], by its seq.
+    pub(crate) async fn find_message(&self, chat: &Chat, seq: u64) -> Result<Option<Event>, Error> {
+        self.charge(Meter::Calls)?;
         let request = HistoryRequest {
             conversation: chat.id.clone(),
             seqs: vec![seq],
@@ -182,15 +220,41 @@ impl<'a> Call<'a> {
         let claims = &self.caller.claims;
         let page = Box::pin(self.handlers.history(claims, request, limits::PAGE_BYTES)).await?;
         let events = stentor_api::of_page(claims.app.as_str(), &chat.id, &page)?;
-        let found = events.into_iter().find(|event| event.seq == seq && event.hidden.is_none() && !event.deleted);
-        found.ok_or_else(|| Error::bad(format!("message to {verb} not found")))
+        Ok(events.into_iter().find(|event| event.seq == seq && event.hidden.is_none() && !event.deleted))
     }
 
     /// Whether the bot's scopes show it this message.
-    pub(crate) fn may_read(&self, chat: &Chat, message: &Event) -> bool {
+    pub(crate) async fn may_read(&self, chat: &Chat, message: &Event) -> Result<bool, Error> {
         let kind = if chat.is_direct { ConversationKind::Direct } else { ConversationKind::Group };
-        let reads = [BotScope::Receive, BotScope::ReadAll].into_iter().any(|it| scope::has(&self.bot, it));
-        message.sender == self.bot.user || reads && audience::may_see(&self.bot, kind, message, false)
+        if ![BotScope::Receive, BotScope::ReadAll].into_iter().any(|it| scope::has(&self.bot, it)) {
+            return Ok(message.sender == self.bot.user);
+        }
+        let may_see = audience::may_see(&self.bot, kind, message, false);
+        if may_see || message.relation() != Relation::Reply {
+            return Ok(may_see);
+        }
+        Ok(self.find_message(chat, message.about_seq).await?.is_some_and(|about| about.sender == self.bot.user))
+    }
+
+    /// The display names of users.
+    pub(crate) async fn names(&self, users: Vec<String>) -> Result<BTreeMap<String, String>, Error> {
+        if users.is_empty() {
+            return Ok(BTreeMap::new());
+        }
+        let found = self.api::<users::GetProfiles>(GetProfilesRequest { users, allow_partial: false }).await?;
+        Ok(found.profiles.into_iter().filter_map(|it| Some((it.user, it.profile?.name?))).collect())
+    }
+
+    /// The user of `user_id`.
+    pub(crate) async fn user(&self) -> Result<String, Error> {
+        self.user_of(self.params.required_number("user_id")?).await?.ok_or_else(|| Error::bad("user not found"))
+    }
+
+    /// The chat of `chat_id` as it is now.
+    pub(crate) async fn show(&self) -> Result<(Chat, Conversation), Error> {
+        let chat = self.chat().await?;
+        let request = ShowRequest { conversation: chat.id.clone(), linearizable: true };
+        Ok((chat, self.api::<conversations::Show>(request).await?))
     }
 
     /// The parameter `text` or `caption` with its formatting.

@@ -4,7 +4,7 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use http::{HeaderValue, Method, Request, StatusCode, header, request::Parts};
+use http::{HeaderValue, Method, Request, StatusCode, header, request::Parts, uri::Authority};
 use percent_encoding::percent_decode_str;
 use prometheus_client::metrics::counter::Counter;
 use stentor_api::{Handlers, queue_owner};
@@ -94,7 +94,9 @@ impl Route {
             return Err(Reason::Malformed.with("a method is called by GET or POST").into());
         }
         let (params, _permit) = self.read_params(&caller, head, body).await?;
-        let call = Call::new(&self.handlers, &caller, Some(files), params)?;
+        let host = head.headers.get(header::HOST).and_then(|it| it.to_str().ok());
+        let host = head.uri.authority().map(Authority::as_str).or(host).unwrap_or_default();
+        let call = Call { host, ..Call::new(&self.handlers, &caller, Some(files), params)? };
         let method = method.trim_end_matches('/');
         // A long poll must not keep a gateway from stopping.
         let result = tokio::select! {

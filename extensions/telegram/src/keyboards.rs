@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 pub(crate) use stentor_engine::bot::buttons::BUTTONS;
 use stentor_engine::{bot::buttons::KEYBOARD, text::Text};
 
-use crate::Error;
+use crate::{Error, options::refused};
 
 const MAX_DATA_BYTES: usize = 64;
 const MAX_LABEL_BYTES: usize = 256;
@@ -48,7 +48,9 @@ fn fitted(label: &str) -> String {
 
 fn inline_button(button: &Value) -> Result<Option<Value>, Error> {
     let label = fitted(&label(button)?);
-    if let Some(data) = text(&button["callback_data"]) {
+    if !matches!(button["disabled"], Value::Null | Value::Bool(false)) {
+        Err(refused("disabled", "every button can be pressed"))
+    } else if let Some(data) = text(&button["callback_data"]) {
         if data.len() > MAX_DATA_BYTES {
             return Err(Error::bad("BUTTON_DATA_INVALID"));
         }
@@ -86,6 +88,12 @@ pub(crate) fn field(markup: &Value) -> Result<Option<(String, String)>, Error> {
             return Ok(Some(field(BUTTONS, json!({"rows": rows}))));
         }
     }
+    let addressed = |mut keyboard: Value| {
+        if markup["selective"] == true {
+            keyboard["selective"] = true.into();
+        }
+        field(KEYBOARD, keyboard)
+    };
     if !markup["keyboard"].is_null() {
         let rows = rows(&markup["keyboard"], reply_button)?;
         if !rows.is_empty() {
@@ -93,10 +101,10 @@ pub(crate) fn field(markup: &Value) -> Result<Option<(String, String)>, Error> {
             if let Some(hint) = filled(&markup["input_field_placeholder"]) {
                 keyboard["placeholder"] = hint.into();
             }
-            return Ok(Some(field(KEYBOARD, keyboard)));
+            return Ok(Some(addressed(keyboard)));
         }
     }
-    Ok((markup["remove_keyboard"] == true).then(|| field(KEYBOARD, json!({"remove": true}))))
+    Ok((markup["remove_keyboard"] == true).then(|| addressed(json!({"remove": true}))))
 }
 
 /// The `reply_markup` for the value of `stentor.buttons`.

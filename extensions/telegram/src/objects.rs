@@ -1,4 +1,4 @@
-//! Builds Telegram's `User`, `Chat`, `ChatMember` and `Message` objects from Stentor's events.
+//! Builds Telegram's `User`, `Chat` and `Message` objects from Stentor's events.
 
 use std::collections::BTreeMap;
 
@@ -6,10 +6,11 @@ use serde_json::{Value, json};
 use stentor_engine::{
     bot::numbers::{chat_number, other_user, user_number},
     entities::POLL_OPTIONS,
+    fields::FORWARDED_FROM,
 };
 use stentor_proto::{
     ids::AppId,
-    v1::{Attachment, Bot, ConversationKind, Event, File, FileKind, Relation, Role, event::Content},
+    v1::{Attachment, Bot, ConversationKind, Event, File, FileKind, Relation, event::Content},
 };
 
 use crate::{ids, keyboards, markup};
@@ -18,8 +19,10 @@ pub(crate) const POLL: &str = "application/vnd.stentor.poll+json";
 pub(crate) const INVOICE: &str = "application/vnd.stentor.invoice+json";
 pub(crate) const LOCATION: &str = "application/vnd.stentor.location+json";
 pub(crate) const CONTACT: &str = "application/vnd.stentor.contact+json";
-/// The field of a poll whose bot gets totals instead of single votes.
-pub(crate) const ANONYMOUS: &str = "telegram.anonymous";
+/// The field of a bot's text that shows an emoji and the number that it has rolled.
+pub(crate) const DICE: &str = "telegram.dice";
+/// The author of a forwarded message whose sender is erased.
+pub(crate) const NO_AUTHOR: &str = "/";
 
 /// A conversation as one bot sees it.
 pub(crate) struct Scene<'a> {
@@ -54,7 +57,7 @@ pub(crate) fn string(value: &Value) -> &str {
 }
 
 /// A number that a user has declared, within Telegram's 32 bits. A typed library fails on a whole page of updates otherwise.
-fn int32(number: impl Into<i128>) -> Value {
+pub(crate) fn int32(number: impl Into<i128>) -> Value {
     (number.into().clamp(0, i32::MAX.into()) as i32).into()
 }
 
@@ -79,26 +82,6 @@ impl Scene<'_> {
             "title": if self.title.is_empty() { self.conversation } else { self.title },
             "username": self.conversation,
         })
-    }
-
-    /// A user with this role; without one, a user who has left.
-    pub(crate) fn member(&self, user: &str, role: Role) -> Value {
-        let mut member = json!({"user": self.user(user)});
-        let (status, granted, withheld) = match role {
-            Role::Unspecified => ("left", "", ""),
-            Role::Reader | Role::Writer => ("member", "", ""),
-            Role::Admin => (
-                "administrator",
-                "can_manage_chat can_delete_messages can_restrict_members can_promote_members can_change_info \
-                 can_invite_users can_pin_messages can_post_messages can_manage_video_chats",
-                "is_anonymous can_be_edited can_post_stories can_edit_stories can_delete_stories",
-            ),
-            Role::Owner => ("creator", "", "is_anonymous"),
-        };
-        member["status"] = status.into();
-        granted.split_whitespace().for_each(|key| member[key] = true.into());
-        withheld.split_whitespace().for_each(|key| member[key] = false.into());
-        member
     }
 
     /// A message without content.
@@ -149,15 +132,21 @@ impl Scene<'_> {
     }
 
     fn add_content(&self, message: &mut Value, event: &Event) {
-        if !text_of(event).is_empty() {
+        let is_own = event.sender == self.bot.user;
+        if let Some(dice) = dice(event).filter(|_| is_own) {
+            message["dice"] = dice;
+        } else if !text_of(event).is_empty() {
             self.add_text(message, text_of(event), event);
+        }
+        if let Some(author) = event.fields.get(FORWARDED_FROM) {
+            self.add_origin(message, if author == NO_AUTHOR { "" } else { author }, is_own);
         }
         if let Some(markup) = event.fields.get(keyboards::BUTTONS).and_then(|buttons| keyboards::markup(buttons)) {
             message["reply_markup"] = markup;
         }
         let contents = [
             ("poll", self.poll(event)),
-            ("invoice", invoice(event, event.sender == self.bot.user)),
+            ("invoice", invoice(event, is_own)),
             ("location", location(event)),
             ("contact", contact(event)),
         ];
@@ -168,6 +157,20 @@ impl Scene<'_> {
         }
     }
 
+    /// A user can name anybody as the author, so only the bot's own forwards have the author's id. The original's date is not kept.
+    fn add_origin(&self, message: &mut Value, author: &str, is_own: bool) {
+        let (user, date) = (self.user(author), message["date"].clone());
+        if is_own && !author.is_empty() {
+            message["forward_origin"] = json!({"type": "user", "date": date, "sender_user": user});
+            message["forward_from"] = user;
+        } else {
+            message["forward_origin"] =
+                json!({"type": "hidden_user", "date": date, "sender_user_name": user["first_name"]});
+            message["forward_sender_name"] = user["first_name"].clone();
+        }
+        message["forward_date"] = date;
+    }
+
     fn add_file(&self, message: &mut Value, attachment: &Attachment) {
         let details = self.files.iter().find(|file| file.id == attachment.id);
         let mut file =
@@ -176,8 +179,10 @@ impl Scene<'_> {
         if let Some(details) = details {
             file["file_size"] = details.size.into();
             if !matches!(kind, FileKind::Picture | FileKind::Sticker) {
-                file["file_name"] = details.name.as_str().into();
                 file["mime_type"] = details.content_type.as_str().into();
+            }
+            if matches!(kind, FileKind::Video | FileKind::Audio | FileKind::Unspecified) {
+                file["file_name"] = details.name.as_str().into();
             }
         }
         if matches!(kind, FileKind::Picture | FileKind::Video | FileKind::Sticker) {
@@ -218,11 +223,11 @@ impl Scene<'_> {
             "question": body["question"].as_str()?,
             "options": options.iter().enumerate().map(option).collect::<Vec<_>>(),
             "total_voter_count": result.voters,
-            "is_closed": result.ended,
-            "is_anonymous": event.fields.contains_key(ANONYMOUS),
+            "is_closed": result.ended || body["ends_ms"].as_u64().is_some_and(|ms| (1..=event.time_ms).contains(&ms)),
+            "is_anonymous": body["anonymous"] == true,
             "type": "regular",
             "allows_multiple_answers": body["choices"].as_u64().is_some_and(|choices| choices > 1),
-            "allows_revoting": true,
+            "allows_revoting": body["final"] != true,
             "members_only": false,
         }))
     }
@@ -245,7 +250,16 @@ fn invoice(event: &Event, is_own: bool) -> Option<Value> {
 fn location(event: &Event) -> Option<Value> {
     let body = body_of(event, LOCATION);
     let degrees = |key: &str, most: f64| body[key].as_f64().filter(|degrees| degrees.abs() <= most);
-    Some(json!({"latitude": degrees("latitude", 90.0)?, "longitude": degrees("longitude", 180.0)?}))
+    let mut location = json!({"latitude": degrees("latitude", 90.0)?, "longitude": degrees("longitude", 180.0)?});
+    if let Some(until_ms) = body["live_until_ms"].as_u64().filter(|until_ms| *until_ms > event.time_ms) {
+        location["live_period"] = int32((until_ms - event.time_ms).div_ceil(1_000));
+    }
+    Some(location)
+}
+
+fn dice(event: &Event) -> Option<Value> {
+    let (emoji, value) = text_of(event).split_once(' ').filter(|_| event.fields.contains_key(DICE))?;
+    Some(json!({"emoji": emoji, "value": value.parse::<u8>().ok()?}))
 }
 
 fn contact(event: &Event) -> Option<Value> {

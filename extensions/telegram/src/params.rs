@@ -89,8 +89,9 @@ impl Params {
         self.values.values().filter_map(Value::as_str).map(str::len).sum()
     }
 
-    pub(crate) fn file(&self, name: &str) -> Option<&Part> {
-        self.files.get(name)
+    /// The upload for the parameter `name` with this value: the part that the value names, or else that of the parameter.
+    pub(crate) fn file(&self, name: &str, value: &str) -> Option<&Part> {
+        self.files.get(value.strip_prefix("attach://").unwrap_or(name))
     }
 
     /// A parameter as text; empty if it is missing.
@@ -110,12 +111,24 @@ impl Params {
         let text = self.text(name);
         // Libraries with one type for all numbers send `10.0`.
         let text = text.trim().trim_end_matches(".0");
-        let parsed = (!text.is_empty()).then(|| text.parse::<T>());
+        // Python libraries send a date with a fraction, and `None` for an unset number.
+        let text = text.split_once('.').filter(|_| name.ends_with("_date")).map_or(text, |(seconds, _)| seconds);
+        let parsed = (!text.is_empty() && text != "None").then(|| text.parse::<T>());
         parsed.transpose().map_err(|_| Error::bad(format!("invalid {name} specified")))
     }
 
     pub(crate) fn required_number<T: std::str::FromStr>(&self, name: &str) -> Result<T, Error> {
         self.number(name)?.ok_or_else(|| missing(name))
+    }
+
+    /// Whether it is there, even if empty.
+    pub(crate) fn has(&self, name: &str) -> bool {
+        self.values.get(name).is_some_and(|value| !value.is_null())
+    }
+
+    /// Whether it has another value than those that libraries send for an unset one.
+    pub(crate) fn is_set(&self, name: &str) -> bool {
+        !["", "false", "0", "null", "none", "[]", "{}"].contains(&self.text(name).trim().to_ascii_lowercase().as_str())
     }
 
     /// `None` if it is missing.
@@ -140,6 +153,19 @@ impl Params {
         }
     }
 
+    /// The members of a parameter that must be an object.
+    pub(crate) fn object(&self, name: &str) -> Result<Self, Error> {
+        let object = Some(self.json(name)?).filter(Value::is_object);
+        object.map(Self::of).ok_or_else(|| Error::bad(format!("object expected as {name}")))
+    }
+
+    /// The parameter `message_ids`.
+    pub(crate) fn message_ids(&self) -> Result<Vec<u64>, Error> {
+        let ids = self.list("message_ids", 100)?;
+        let ids: Option<Vec<u64>> = ids.iter().map(|id| id.as_u64().or_else(|| id.as_str()?.parse().ok())).collect();
+        ids.filter(|ids| !ids.is_empty()).ok_or_else(|| Error::bad("invalid message_ids specified"))
+    }
+
     /// An array of at most `max` values; empty if it is missing.
     pub(crate) fn list(&self, name: &str, max: usize) -> Result<Vec<Value>, Error> {
         match self.json(name)? {
@@ -148,6 +174,11 @@ impl Params {
             _ => Err(Error::bad(format!("{name} must be an array of at most {max} elements"))),
         }
     }
+}
+
+/// The longest start of a text that has at most so many bytes.
+pub(crate) fn shortened(text: &str, bytes: usize) -> &str {
+    &text[..(0..=bytes).rfind(|&end| text.is_char_boundary(end)).unwrap_or_default()]
 }
 
 fn missing(name: &str) -> Error {

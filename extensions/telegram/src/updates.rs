@@ -4,19 +4,20 @@
 //! updates of the inbox are confirmed, and no gateway keeps state.
 
 use serde_json::{Value, json};
+use stentor_engine::bot::audience::{MEMBERS, REACTIONS};
 use stentor_proto::{
     ids::AppId,
     internal::StoredBot,
     v1::{Bot, BotUpdate, BotUpdateKind, ConversationKind, Event, EventKind, PaymentStatus, Relation, Role},
 };
 
-use crate::{
-    ids,
-    objects::{ANONYMOUS, Scene},
-};
+use crate::{ids, objects::Scene};
 
 /// The ids that each update of the inbox has. A message has at most as many files.
 const STRIDE: u64 = 10;
+
+/// The field of a poll that release 0.3.0 has reported as anonymous.
+const TOTALS_ONLY: &str = "telegram.anonymous";
 
 /// An update's type and content.
 type Typed = (&'static str, Value);
@@ -49,9 +50,14 @@ pub(crate) fn translate(app: &AppId, bot: &Bot, allowed: &[String], update: &Bot
     };
     let mut typed = typed(&scene, update).unwrap_or_default();
     typed.truncate(STRIDE as usize);
+    for sender in typed.iter_mut().filter_map(|(_, content)| content.get_mut("from")) {
+        if !update.language.is_empty() && sender["username"] == update.user {
+            sender["language_code"] = update.language.as_str().into();
+        }
+    }
     let first = (short.saturating_mul(STRIDE).saturating_add(1)).saturating_sub(typed.len() as u64);
     let is_allowed = |name: &str| match allowed {
-        [] => name != "chat_member",
+        [] => name != MEMBERS && name != REACTIONS,
         _ => allowed.iter().any(|it| it == name),
     };
     let numbered = typed.into_iter().zip(first..=u64::MAX).filter(|((name, _), _)| is_allowed(name));
@@ -93,7 +99,12 @@ fn typed(scene: &Scene<'_>, update: &BotUpdate) -> Option<Vec<Typed>> {
             vec![("message", private)]
         }
         BotUpdateKind::Participant => participant(scene, event?),
-        BotUpdateKind::Vote => vec![vote(scene, event?, about?)?],
+        BotUpdateKind::Vote => vote(scene, event?, about?)?,
+        BotUpdateKind::Reaction => vec![(REACTIONS, reaction(scene, event?))],
+        BotUpdateKind::Applicant => {
+            let (chat, user, date) = (&private["chat"], &private["from"], &private["date"]);
+            vec![("chat_join_request", json!({"chat": chat, "from": user, "user_chat_id": user["id"], "date": date}))]
+        }
         BotUpdateKind::Card | BotUpdateKind::Checkout => vec![payment(scene, update)?],
     })
 }
@@ -109,7 +120,7 @@ fn participant(scene: &Scene<'_>, event: &Event) -> Vec<Typed> {
         EventKind::ParticipantRemoved => {
             (Role::Writer, Role::Unspecified, Some(("left_chat_member", scene.user(subject))))
         }
-        EventKind::RoleChanged => (if role >= Role::Admin { Role::Writer } else { Role::Admin }, role, None),
+        EventKind::RoleChanged => (if role == Role::Writer { Role::Admin } else { Role::Writer }, role, None),
         _ => return Vec::new(),
     };
     let change = json!({
@@ -119,7 +130,7 @@ fn participant(scene: &Scene<'_>, event: &Event) -> Vec<Typed> {
         "old_chat_member": scene.member(subject, old),
         "new_chat_member": scene.member(subject, new),
     });
-    let mut typed = vec![(if *subject == scene.bot.user { "my_chat_member" } else { "chat_member" }, change)];
+    let mut typed = vec![(if *subject == scene.bot.user { "my_chat_member" } else { MEMBERS }, change)];
     if let Some((key, users)) = notice.filter(|_| scene.kind != ConversationKind::Channel) {
         message[key] = users;
         typed.push(("message", message));
@@ -127,19 +138,40 @@ fn participant(scene: &Scene<'_>, event: &Event) -> Vec<Typed> {
     typed
 }
 
-fn vote(scene: &Scene<'_>, event: &Event, poll: &Event) -> Option<Typed> {
-    if event.relation() != Relation::Voted || poll.fields.contains_key(ANONYMOUS) {
-        return Some(("poll", scene.poll(poll)?));
+/// The user whose reaction or vote an event changes. A moderator's removal names that user as its subject.
+fn owner(event: &Event) -> &str {
+    if event.subject.is_empty() { &event.sender } else { &event.subject }
+}
+
+fn vote(scene: &Scene<'_>, event: &Event, poll: &Event) -> Option<Vec<Typed>> {
+    let mut typed = vec![("poll", scene.poll(poll)?)];
+    if event.relation() == Relation::Voted && !event.anonymous && !poll.fields.contains_key(TOTALS_ONLY) {
+        let answer = json!({
+            "poll_id": scene.poll_id(poll.seq),
+            "user": scene.user(owner(event)),
+            "option_ids": event.choices,
+            "option_persistent_ids": event.choices.iter().map(u32::to_string).collect::<Vec<_>>(),
+        });
+        typed.push(("poll_answer", answer));
     }
-    // A moderator's removal of a vote names the voter as its subject.
-    let voter = if event.subject.is_empty() { &event.sender } else { &event.subject };
-    let answer = json!({
-        "poll_id": scene.poll_id(poll.seq),
-        "user": scene.user(voter),
-        "option_ids": event.choices,
-        "option_persistent_ids": event.choices.iter().map(u32::to_string).collect::<Vec<_>>(),
-    });
-    Some(("poll_answer", answer))
+    Some(typed)
+}
+
+/// The lists have the reaction that has changed, without the user's others.
+fn reaction(scene: &Scene<'_>, event: &Event) -> Value {
+    let (mut old, mut new) = (json!([]), json!([{"type": "emoji", "emoji": event.reaction}]));
+    if event.relation() == Relation::ReactionRemoved {
+        std::mem::swap(&mut old, &mut new);
+    }
+    let about = scene.envelope(event.about_seq, owner(event), event.time_ms);
+    json!({
+        "chat": about["chat"],
+        "message_id": about["message_id"],
+        "user": about["from"],
+        "date": about["date"],
+        "old_reaction": old,
+        "new_reaction": new,
+    })
 }
 
 fn payment(scene: &Scene<'_>, update: &BotUpdate) -> Option<Typed> {
@@ -160,6 +192,10 @@ fn payment(scene: &Scene<'_>, update: &BotUpdate) -> Option<Typed> {
         PaymentStatus::Refunded => "refunded_payment",
         _ => return None,
     };
+    // Telegram refunds only its own currency, and aiogram rejects a whole page of updates with another one here.
+    if key == "refunded_payment" {
+        content["stentor_currency"] = std::mem::replace(&mut content["currency"], "XTR".into());
+    }
     content["telegram_payment_charge_id"] = payment.id.as_str().into();
     content["provider_payment_charge_id"] = payment.charge.as_str().into();
     let mut message = scene.envelope(event.seq, &payment.payer, update.time_ms);

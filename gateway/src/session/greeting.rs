@@ -57,6 +57,7 @@ impl Session {
             frame_bytes: limits::MAX_CLIENT_FRAME_BYTES,
             with_deleted: false,
             with_erasures: false,
+            with_large_headers: true,
             with_read_moves: false,
             shared: None,
             server,
@@ -119,6 +120,7 @@ pub(super) async fn greet(
         session.out.push(welcome(core, &session.who, &greeting, SessionNo(0)));
         session.frame_bytes = frames::longest(&hello, core.config.limits.max_frame_bytes);
         (session.with_deleted, session.with_erasures) = (hello.with_deleted, hello.with_erasures);
+        session.with_large_headers = hello.with_large_headers;
         return Ok(session);
     }
     let Some(device) = caller.device.clone() else {
@@ -146,6 +148,7 @@ pub(super) async fn greet(
     session.frame_bytes = frames::longest(&hello, core.config.limits.max_frame_bytes);
     session.with_deleted = hello.with_deleted;
     session.with_erasures = hello.with_erasures;
+    session.with_large_headers = hello.with_large_headers;
     session.with_read_moves = hello.with_read_positions;
     session.appear(status);
     if is_limited {

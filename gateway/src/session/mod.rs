@@ -85,6 +85,8 @@ struct Session {
     with_deleted: bool,
     /// It takes the notices of erased and expired events.
     with_erasures: bool,
+    /// It reads event headers above 4 KiB.
+    with_large_headers: bool,
     /// It takes the moves of the user's read cursors. Only on request: the same frame acknowledges a device's own moves.
     with_read_moves: bool,
     shared: Option<Box<shared::Shared>>,

@@ -145,6 +145,9 @@ impl Session {
                 format!("the response has {} bytes, and a frame holds {max_bytes}: ask for less", bytes.len());
             result = response::Result::Refusal(Reason::FrameTooLarge.with(problem));
         }
+        if let (response::Result::History(page), false) = (&mut result, self.with_large_headers) {
+            frames::shorten_page(page);
+        }
         let mut answer = v1::Response { id, result: Some(result) };
         frames::fit(&mut answer, self.frame_bytes);
         self.out.push(answer);

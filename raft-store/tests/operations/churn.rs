@@ -190,7 +190,11 @@ impl Churn {
             client_key: self.key(),
             author: message.sender.clone(),
             answers: message.about_seq,
-            poll: shown.as_ref().map(|shown| PollRules { options: shown.len() as u32, choices: 1, ends_ms: 0 }),
+            poll: shown.as_ref().map(|shown| PollRules {
+                options: shown.len() as u32,
+                choices: 1,
+                ..PollRules::default()
+            }),
             edited_seq: Some(if current.header.seq == seq { 0 } else { current.header.seq }),
             ..Relate::default()
         };

@@ -155,7 +155,7 @@ pub(super) fn text(bytes: &[u8]) -> String {
 pub(super) fn poll(said: &str) -> Option<PollRules> {
     let mut numbers = said.strip_prefix("poll ")?.split(' ').map(|number| number.parse::<u64>().unwrap());
     let mut next = || numbers.next().unwrap();
-    Some(PollRules { options: next() as u32, choices: next() as u32, ends_ms: next() })
+    Some(PollRules { options: next() as u32, choices: next() as u32, ends_ms: next(), ..PollRules::default() })
 }
 
 impl Conversation {

@@ -340,7 +340,7 @@ impl World {
             reaction: bytes(if matches!(relation, ReactionAdded | ReactionRemoved) { "ok" } else { "" }),
             body: if relation == Edit { self.text(user).into() } else { Bytes::new() },
             choices: if relation == Voted { vec![0] } else { Vec::new() },
-            poll: Some(PollRules { options: 2, choices: 1, ends_ms: 0 }),
+            poll: Some(PollRules { options: 2, choices: 1, ..PollRules::default() }),
             author: bytes(author),
             answers: earlier.about_seq,
             ..Relate::default()

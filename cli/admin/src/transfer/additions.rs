@@ -6,13 +6,13 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use stentor_engine::{command, conversation::relate::poll::OPTIONS};
+use stentor_engine::{command, conversation::relate::poll};
 use stentor_proto::{
     Bytes, Message,
     ids::UserId,
     internal::{
-        Actor, ChangeDetails, ChangeParticipant, PollRules, Relate, Restrict, RunItem, SendRun,
-        append_imported::Change, change_participant,
+        Actor, ChangeDetails, ChangeParticipant, Relate, Restrict, RunItem, SendRun, append_imported::Change,
+        change_participant,
     },
     record::MAX_BODY_BYTES,
     v1::{AccessChange, Details, EventHeader, EventKind, Relation, Restriction, Role},
@@ -215,7 +215,7 @@ fn relate(delta: &Delta<'_>, header: EventHeader, body: Bytes, seq: u64) -> Chan
         answers: parent.unwrap_or_default(),
         has_files: header.relation() == Relation::Edit && body.is_empty(),
         // The poll's own rules applied where the vote was cast.
-        poll: is_of_poll.then_some(PollRules { options: OPTIONS, choices: OPTIONS, ends_ms: 0 }),
+        poll: is_of_poll.then(|| poll::rules_of(&header)),
         edited_seq: (header.relation() == Relation::Voted).then(|| delta.poll_version(&header)),
         choices: header.choices,
         relation: header.relation,

@@ -14,7 +14,7 @@ use stentor_engine::{
         forget::Named,
         guard::Recount,
         leaving::Leaving,
-        relate::{self, poll::OPTIONS},
+        relate::{self, poll},
     },
     fields,
     key::Kind,
@@ -24,7 +24,7 @@ use stentor_engine::{
 use stentor_proto::{
     Bytes, Message,
     ids::{AppId, ConversationId, DIRECT_PREFIX, Seq, UserId, key_crc},
-    internal::{Actor, ChangeDetails, ConversationRow, DetailsRow, ParticipantRow, PollRules, Relate, RunItem, Stay},
+    internal::{Actor, ChangeDetails, ConversationRow, DetailsRow, ParticipantRow, Relate, RunItem, Stay},
     reason::Reason,
     record::{self, Event, MAX_BODY_BYTES},
     v1::{AccessChange, ConversationKind, Details, EventHeader, EventKind, Relation, Role},
@@ -304,7 +304,7 @@ impl Conversation {
             return command::check(&change).map(|()| change.body_crc);
         }
         // What the poll allows was asked when somebody voted.
-        let poll = Some(PollRules { options: OPTIONS, choices: OPTIONS, ends_ms: 0 });
+        let poll = Some(poll::rules_of(header));
         let relate = relate::relate(
             &self.app,
             id,

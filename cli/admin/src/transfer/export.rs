@@ -27,7 +27,7 @@ use stentor_proto::{
     ids::{Slot, key_crc},
     reason::Reason,
     record,
-    v1::{Conversation, Item, Related, item},
+    v1::{Conversation, Item, Related, Relation, item},
 };
 use stentor_raft_store::snapshot::rows_of;
 use tempfile::{NamedTempFile, TempPath};
@@ -266,13 +266,20 @@ impl Export {
                 Ok(!is_last)
             }
             Some(item::Item::Record(event)) => {
-                let event = record::decode(&event, key_crc)
+                let mut event = record::decode(&event, key_crc)
                     .map_err(|bad| Failure::Refused(Reason::Damaged.with(format!("an event of `{id}`: {bad}"))))?;
                 let seq = event.header.seq;
                 if seq > upto {
                     return Ok(false);
                 }
                 let about = related.binary_search_by_key(&seq, |related| related.seq).ok().map(|at| &related[at]);
+                // Files that an edit has replaced are gone, so a message has its present ones, and an edit none.
+                let edit = about.and_then(|about| record::header(&about.edit).ok());
+                match edit.filter(|edit| !edit.files.is_empty()) {
+                    Some(edit) => event.header.files = edit.files,
+                    None if event.header.relation() == Relation::Edit => event.header.files.clear(),
+                    None => {}
+                }
                 let mut line = EventLine::of(id, &event, about);
                 if !line.files.is_empty() {
                     Box::pin(self.files.add(&self.reader, &mut line)).await?;

@@ -211,8 +211,10 @@ impl Media {
             let row = FileRow { file: Some(stored), key: file.key.clone(), complete: true, ..FileRow::default() };
             rows.push(told(Kind::File, file.file.id.clone().into(), row));
         }
-        let attached =
-            AttachedRow { files: planned.iter().map(|it| files::attachment(&it.file)).collect(), deleted: false };
+        let attached = AttachedRow {
+            files: planned.iter().map(|it| files::attachment(&it.file)).collect(),
+            ..AttachedRow::default()
+        };
         let seq = planned.first().map(|first| Bytes::copy_from_slice(&first.file.seq.to_be_bytes()));
         rows.extend(seq.map(|seq| told(Kind::Attached, seq, attached)));
         Ok(rows)

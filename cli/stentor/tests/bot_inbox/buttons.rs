@@ -2,10 +2,21 @@
 
 use serde_json::{Value, json};
 use stentor_client::{Client, Incoming};
+use stentor_proto::{
+    frame::ServerFrame,
+    ids::key_crc,
+    record,
+    v1::{self, item::Item},
+};
 use tokio::time::timeout;
 
 use super::{Scene, until};
-use crate::support::{DEADLINE, next};
+use crate::support::{
+    DEADLINE,
+    device::{Device, resume},
+    next,
+    processes::APP,
+};
 
 fn with_button(data: &str) -> Value {
     let buttons = json!({ "rows": [[{ "text": "Go", "data": data }]] });
@@ -74,6 +85,42 @@ async fn signals(client: &Client, count: usize) -> Vec<Value> {
         }
     }
     bodies
+}
+
+pub(super) async fn a_released_device_gets_the_buttons_that_fit_its_headers(scene: &Scene) {
+    let bot = scene.bot("calendar", &[]).await;
+    scene.group("dates", &["calendar"]).await;
+    let mut released = Device::connect(scene.0.quic("gateway-1"), &scene.0.tls, "ann").await;
+    released.greet(scene.0.token("ann", "released"), 1).await.unwrap();
+    released.send(resume(&[("dates", 0)], true)).await;
+    released.resumed().await;
+    let rows: Vec<_> = (0..100).map(|n| json!([{ "text": "Go", "data": format!("{n:064}") }])).collect();
+    let mut message = json!({ "text": "Choose", "fields": { "stentor.buttons": json!({ "rows": rows }).to_string() } });
+    let own = scene.member(&bot, "dates");
+    message["seq"] = own.send(message.clone()).await;
+    own.call("Messages/Edit", message).await;
+
+    let history = v1::HistoryRequest { conversation: "dates".into(), after_seq: Some(2), ..Default::default() };
+    released.send(v1::Request { id: 1, call: Some(v1::request::Call::History(history)) }).await;
+    // The message and its edit live, both in the page, and the edit beside its message.
+    let mut records = Vec::new();
+    while records.len() < 5 {
+        let items = match released.next().await {
+            ServerFrame::Events(events) => events.items,
+            ServerFrame::Response(v1::Response { result: Some(v1::response::Result::History(page)), .. }) => {
+                records.extend(page.related.into_iter().map(|related| related.edit));
+                page.items
+            }
+            _ => continue,
+        };
+        records
+            .extend(items.into_iter().filter_map(|it| if let Item::Record(it) = it.item? { Some(it) } else { None }));
+    }
+    for record in records {
+        let header = record::decode(&record, key_crc(APP.as_bytes(), b"dates")).unwrap().header;
+        let kept: Value = serde_json::from_str(&header.fields["stentor.buttons"]).unwrap();
+        assert!(!record::has_large_header(&record) && kept["rows"][20] == rows[20], "{kept}");
+    }
 }
 
 pub(super) async fn private_commands_and_answers_reach_nobody_else(scene: &Scene) {

@@ -163,6 +163,7 @@ async fn a_bot_gets_what_concerns_it_and_nothing_else() {
     Box::pin(updates::what_is_gone_or_forbidden_by_now_is_skipped(scene)).await;
     Box::pin(updates::files_and_votes_arrive(scene)).await;
     Box::pin(buttons::a_press_needs_a_present_button_and_a_voice(scene)).await;
+    Box::pin(buttons::a_released_device_gets_the_buttons_that_fit_its_headers(scene)).await;
     Box::pin(buttons::private_commands_and_answers_reach_nobody_else(scene)).await;
     Box::pin(buttons::an_answer_grows_in_parts_and_a_late_reader_catches_up(scene)).await;
     Box::pin(buttons::an_encrypted_conversation_has_no_bots(scene)).await;

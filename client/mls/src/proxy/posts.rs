@@ -53,6 +53,7 @@ impl Device {
             send.entities = mentions.map(|it| v1::TextEntity { start: 0, length: 0, ..it.clone() }).collect();
         }
         (send.send_no, send.done_no) = (0, 0);
+        vault::Poll::check(&payload)?;
         vault::check(&payload)?;
         let vanishes_ms = self.vanishes_ms(row, &send).await?;
         self.post(&conversation, Post::Send(send), &payload, vanishes_ms).await
@@ -202,6 +203,7 @@ impl Device {
         if payload.body.is_empty() && original.is_none_or(|original| original.files.is_empty()) {
             return Err(Error::Refused(Reason::EmptyBody.into()));
         }
+        vault::Poll::check(&payload)?;
         request.client_id = self.client_id(request.client_id)?;
         self.relate(&conversation, Post::Edit(request), &payload).await
     }

@@ -3,7 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
-use stentor_proto::v1::{self, Relation};
+use stentor_proto::{
+    reason::Reason,
+    v1::{self, Relation},
+};
 
 use super::{entry_key, relation_key};
 use crate::{
@@ -27,11 +30,23 @@ pub(crate) struct Poll {
     pub(crate) choices: Option<u32>,
     #[serde(default)]
     pub(crate) ends_ms: u64,
+    #[serde(default)]
+    anonymous: serde_json::Value,
+    #[serde(default, rename = "final")]
+    is_final: serde_json::Value,
 }
 
 impl Poll {
     pub(crate) fn of(payload: &Payload) -> Option<Self> {
         payload.content_type.eq_ignore_ascii_case(POLL_TYPE).then(|| serde_json::from_slice(&payload.body).ok())?
+    }
+
+    /// Refuses a poll with rules that only the server can enforce. Here each device counts the votes.
+    pub(crate) fn check(payload: &Payload) -> Result<()> {
+        match Self::of(payload).is_some_and(|poll| poll.anonymous == true || poll.is_final == true) {
+            true => Err(Reason::EncryptionRequired.with("an encrypted poll cannot be anonymous or final").into()),
+            false => Ok(()),
+        }
     }
 
     pub(crate) fn allows(&self, choices: &[u32]) -> bool {

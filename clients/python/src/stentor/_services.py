@@ -339,7 +339,8 @@ class Messages:
         """Replaces the content of one of the caller's messages. Both versions are kept; history returns the latest.
         Refused with PERMISSION_DENIED (another user's event), BAD_KIND (not a message or action), or UNKNOWN_EVENT
         (as in ReactRequest). The content and `client_id` are validated as in Send. Refused with POLL_HAS_VOTES if it
-        would change the question, the options or the rules of a poll that has votes."""
+        would change the question, the options or the rules of a poll that has votes. An anonymous poll stays one
+        (BAD_KIND)."""
         return self._client._call(Method("/stentor.v1.Messages/Edit", v1.RETRY_KEYED, v1.EditRequest, v1.RelateResponse), request, timeout)
 
     def delete(self, request: v1.DeleteRequest | None = None, *, timeout: float | None = None) -> v1.RelateResponse:
@@ -385,7 +386,7 @@ class Messages:
     def list_reactions(self, request: v1.ListReactionsRequest | None = None, *, timeout: float | None = None) -> v1.ListReactionsResponse:
         """Lists who reacted to an event, and who voted for what if it is a poll. Refused with UNKNOWN_EVENT for an
         event that the caller may not see or that is deleted, with MALFORMED for a bad `after` or for both filters at
-        once, and with NOT_BUILT below apply level 5."""
+        once, and with NOT_BUILT below apply level 5. Only admin tokens get the votes of an anonymous poll."""
         return self._client._call(Method("/stentor.v1.Messages/ListReactions", v1.RETRY_READ, v1.ListReactionsRequest, v1.ListReactionsResponse), request, timeout)
 
     def list_reactions_pages(self, request: v1.ListReactionsRequest | None = None, *, timeout: float | None = None) -> Iterator[v1.ListReactionsResponse]:
@@ -743,7 +744,10 @@ class Admin:
         return self._client._call(Method("/stentor.v1.Admin/SetRegions", v1.RETRY_IDEMPOTENT, v1.SetRegionsRequest, v1.SetRegionsResponse), request, timeout)
 
     def rescue(self, request: v1.RescueRequest | None = None, *, timeout: float | None = None) -> v1.RescueResponse:
-        """Plans or performs the recovery of shards that have lost their majority for good. Works without any leader."""
+        """Plans or performs the recovery of shards that have lost their majority for good. Works without any leader.
+        Refused with BROKER_IN_USE (a broker in `confirm_lost` still answers), UNKNOWN_BROKER, MALFORMED
+        (`confirm_lost` lacks a lost broker), TOO_FEW_BROKERS (a shard has no surviving replica), or
+        UNSUPPORTED_VERSION (a survivor runs an older release)."""
         return self._client._call(Method("/stentor.v1.Admin/Rescue", v1.RETRY_IDEMPOTENT, v1.RescueRequest, v1.RescueResponse), request, timeout)
 
     def append_imported(self, request: v1.AppendImportedRequest | None = None, *, timeout: float | None = None) -> v1.AppendImportedResponse:
@@ -1505,8 +1509,9 @@ class Payments:
     def checkout(self, request: v1.CheckoutRequest | None = None, *, timeout: float | None = None) -> v1.CheckoutResponse:
         """Begins a payment of an invoice, and returns the provider's page for it. Refused with UNKNOWN_EVENT, BAD_KIND
         (no invoice), NO_PAYMENT_PROVIDER, ALREADY_PAID or CHECKOUT_REFUSED (the seller has refused, or has not
-        answered within 10 s). A user has at most one unpaid payment per invoice, which each checkout returns. A bot
-        that is disabled, has lost its scope or has left the conversation takes no checkout."""
+        answered within 10 s). A user has at most one unpaid payment per invoice, which each checkout returns. A
+        suspended seller takes no checkout, nor does a bot that is disabled, muted, blocked, removed or without its
+        scope."""
         return self._client._call(Method("/stentor.v1.Payments/Checkout", v1.RETRY_KEYED, v1.CheckoutRequest, v1.CheckoutResponse), request, timeout)
 
     def confirm(self, request: v1.ConfirmCheckoutRequest | None = None, *, timeout: float | None = None) -> v1.Payment:

@@ -24,6 +24,8 @@ export interface ReplyKeyboard {
   /** Hide it after the first press. */
   once: boolean;
   placeholder: string;
+  /** In a group, it is only for the users whom the message mentions or answers. */
+  selective?: boolean;
 }
 
 type Action = (button: Record<string, unknown>) => Omit<BotButton, "text"> | undefined;
@@ -50,8 +52,18 @@ export function buttonsOf({ fields }: Pick<Event, "fields">): BotButton[][] {
 
 /** The reply keyboard that a message sets or removes; undefined if it does neither. */
 export function keyboardOf({ fields }: Pick<Event, "fields">): ReplyKeyboard | undefined {
-  const { rows, once, placeholder, remove } = members(fields["stentor.keyboard"]);
-  if (remove === true) return { rows: [], once: false, placeholder: "" };
+  const { rows, once, placeholder, remove, selective } = members(fields["stentor.keyboard"]);
+  const audience = selective === true ? { selective } : {};
+  if (remove === true) return { rows: [], once: false, placeholder: "", ...audience };
   const keys = rowsOf(rows, ({ app }) => (app === undefined ? {} : isWebAddress(app) ? { app } : undefined));
-  return keys.length ? { rows: keys, once: once === true, placeholder: textOf(placeholder) } : undefined;
+  return keys.length ? { rows: keys, once: once === true, placeholder: textOf(placeholder), ...audience } : undefined;
+}
+
+/** The menu button of a bot's direct conversation, from the fields of its details and of the bot's profile. */
+export function menuOf(
+  details?: Record<string, string>,
+  profile?: Record<string, string>,
+): { text: string; app: string } | undefined {
+  const { text, app } = members(details?.["stentor.menu"] ?? profile?.["stentor.menu"]);
+  return textOf(text).trim() && isWebAddress(app) ? { text: textOf(text), app } : undefined;
 }

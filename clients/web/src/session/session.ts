@@ -110,7 +110,13 @@ export class Session {
     this.disconnected();
     this.#connection = new Connection(now);
     const asks = { withDeleted: true, withErasures: true, withReadPositions: this.config.withReadPositions };
-    const takes = { minVersion: VERSION, maxVersion: VERSION, maxFrameBytes: MAX_FRAME_BYTES, ...asks };
+    const takes = {
+      minVersion: VERSION,
+      maxVersion: VERSION,
+      maxFrameBytes: MAX_FRAME_BYTES,
+      withLargeHeaders: true,
+      ...asks,
+    };
     const { agent, device, deviceKind = "" } = this.config;
     this.#connection.control.push(encode("hello", { ...takes, token, sessionNonce, agent, device, deviceKind }));
   }

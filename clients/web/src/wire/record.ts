@@ -91,6 +91,7 @@ function named(header: EventHeader, body: Uint8Array): Event {
     content: hasContent || isReset(header, body) ? contentOf(contentType, body) : undefined,
     timeMs: header.timeMs || header.stampMs,
     deleted: erased,
+    anonymous: header.confidential && header.relation === Relation.VOTED,
     files: erased ? [] : header.files,
     details: header.relation === Relation.DETAILS ? fromBinary(DetailsSchema, body) : undefined,
     erasure: header.relation === Relation.ERASED ? fromBinary(ErasureSchema, body) : undefined,
@@ -136,8 +137,8 @@ export function readPage(app: string, asked: HistoryRequest, page: HistoryRespon
     const about = related.get(event.seq);
     if (!about) return event;
     const { $typeName, $unknown, edit, ...counts } = about;
-    const { content, contentType, entities, fields } = edit.length ? readRecord(edit, key) : event;
-    return { ...event, ...counts, content, contentType, entities, fields };
+    const { content, contentType, entities, fields, files } = edit.length ? readRecord(edit, key) : event;
+    return { ...event, ...counts, content, contentType, entities, fields, files: files.length ? files : event.files };
   });
   return { ...page, events, items: [], related: [] };
 }

@@ -13,7 +13,7 @@ use serde_json::Value;
 use stentor_engine::{
     conversation::relate::card::{TASK_ID_BYTES, TASKS, is_task_id},
     rows::MOST,
-    rules::LEVEL_5,
+    rules::{LEVEL_5, LEVEL_6},
 };
 use stentor_proto::{
     ids::ApplyLevel,
@@ -147,10 +147,13 @@ pub fn checked(
     }
 }
 
-/// As [`Card::parse`], but a cluster below apply level 5 takes no card.
+/// As [`Card::parse`], but a cluster below apply level 5 takes no card, and one below level 6 no anonymous or final poll.
 pub(crate) fn check(content_type: &[u8], body: &[u8], level: ApplyLevel) -> Result<Option<Card>, Refusal> {
     if level < LEVEL_5 && type_of(content_type).is_some() {
         return Err(Reason::NotBuilt.with("no cards before all brokers are upgraded"));
+    }
+    if level < LEVEL_6 && crate::poll::rules(content_type, body).is_some_and(|poll| poll.anonymous || poll.is_final) {
+        return Err(Reason::NotBuilt.with("no anonymous or final polls before all brokers are upgraded"));
     }
     Card::parse(content_type, body)
 }

@@ -2,10 +2,10 @@
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use stentor_engine::{
-    bot::{methods, registry, scope},
+    bot::{delivery::MAX_CONNECTIONS, methods, registry, scope},
     limits,
     rate::{Class, Cost, Meter, Payer},
-    rules::LEVEL_5,
+    rules::{LEVEL_5, LEVEL_6},
 };
 use stentor_proto::{
     Bytes, Message,
@@ -145,6 +145,12 @@ impl Handlers {
         let allowed_updates = request.allowed_updates.take().filter(|it| it.types != stored.allowed_updates);
         let bytes = allowed_updates.as_ref().map_or(0, stentor_proto::Message::encoded_len);
         Reason::Malformed.at_most("allowedUpdates", bytes, MAX_ALLOWED_BYTES, "bytes")?;
+        if !request.certificate_sha256.is_empty() {
+            self.check_level(LEVEL_6)?;
+        }
+        if self.cluster.level() < LEVEL_6 {
+            request.max_connections = 0;
+        }
         let keep_webhook = request.keep_url;
         let webhook = Some(request).filter(|request| !request.url.is_empty() && !keep_webhook);
         if (keep_webhook || webhook == stored.webhook) && allowed_updates.is_none() {
@@ -186,6 +192,15 @@ impl Handlers {
 fn check_webhook(webhook: &SetBotWebhookRequest) -> Result<(), Refusal> {
     Reason::Malformed.at_most("url", webhook.url.len(), MAX_URL_BYTES, "bytes")?;
     Reason::Malformed.at_most("secret", webhook.secret.len(), MAX_SECRET_BYTES, "bytes")?;
+    Reason::Malformed.at_most(
+        "maxConnections",
+        webhook.max_connections as usize,
+        MAX_CONNECTIONS as usize,
+        "requests",
+    )?;
+    if ![0, 32].contains(&webhook.certificate_sha256.len()) {
+        return Err(Reason::Malformed.with("`certificateSha256` must have 32 bytes"));
+    }
     let (is_valid, expected) = if webhook.telegram {
         let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-');
         (webhook.secret.bytes().all(is_allowed), "`secret` may have only A-Z, a-z, 0-9, `_` and `-`")

@@ -6,12 +6,15 @@ use std::collections::BTreeMap;
 use futures_util::future::try_join;
 use serde_json::json;
 use stentor_engine::{
-    bot::{buttons, numbers},
+    bot::{
+        buttons::{self, Button},
+        numbers,
+    },
     limits,
 };
 use stentor_proto::{
     Bytes,
-    internal::{Audience, BotUpdateRow},
+    internal::{Audience, BotCheck, BotUpdateRow, StoredBot},
     reason::Reason,
     text::quoted,
     v1::{
@@ -104,9 +107,28 @@ impl Handlers {
         Ok(QueuedUpdate { update: self.queue_update(&claims.app, &bot, row, &client_id).await? })
     }
 
+    /// The menu button of the bot in the caller's direct conversation, and that bot.
+    async fn menu_button(&self, claims: &Claims, conversation: &str) -> Result<(Option<Button>, StoredBot), Refusal> {
+        let bot = numbers::other_user(conversation, claims.user.as_str()).ok_or(Reason::UnknownEvent)?;
+        let stored = self.reachable_bot(claims, (conversation, bot), BotCheck::Press).await?;
+        let request = GetProfilesRequest { users: vec![bot.to_owned()], allow_partial: false };
+        let (shown, mut found) =
+            try_join(self.describe_id(claims, conversation), self.profiles(claims, request, limits::PAGE_BYTES))
+                .await?;
+        let own = shown.details.and_then(|mut details| details.fields.remove(buttons::MENU));
+        let value = own.or_else(|| found.profiles.pop()?.profile?.fields.remove(buttons::MENU));
+        Ok((value.as_deref().and_then(buttons::menu), stored))
+    }
+
     async fn app_button(&self, claims: &Claims, conversation: &str, seq: u64, url: &str) -> Result<AppButton, Refusal> {
-        let (message, stored) = Box::pin(self.bot_message(claims, conversation, seq)).await?;
-        let text = buttons::app_text(&message.fields, url).ok_or_else(|| Reason::UnknownButton.refusal())?;
+        let (text, stored) = if seq == 0 {
+            let (button, stored) = Box::pin(self.menu_button(claims, conversation)).await?;
+            (button.filter(|button| button.app.as_deref() == Some(url)).map(|button| button.text), stored)
+        } else {
+            let (message, stored) = Box::pin(self.bot_message(claims, conversation, seq)).await?;
+            (buttons::app_text(&message.fields, url), stored)
+        };
+        let text = text.ok_or_else(|| Reason::UnknownButton.refusal())?;
         let bot = stored.bot.ok_or_else(|| Reason::UnknownBot.refusal())?;
         if bot.disabled {
             return Err(Reason::UnknownBot.with("the bot is disabled"));

@@ -81,6 +81,7 @@ impl Handlers {
             needs_role: self.needed_role(claims, &request.entities),
             entities: request.entities,
             fields: request.fields,
+            files: request.files,
             expect_epoch: request.expect_epoch,
             edited_seq,
             ..about(request.seq, Relation::Edit)
@@ -91,6 +92,13 @@ impl Handlers {
             let conversation = conversation_id(&request.conversation)?;
             command::validate(&relate::relate(&claims.app, &conversation, relate.clone()))?;
             refused = Box::pin(checks.screen_edit(conversation.as_str(), &mut relate)).await;
+        }
+        // A voter may have read the poll before the edit.
+        if earlier.poll.is_some_and(|poll| poll.anonymous)
+            && refused.is_none()
+            && !poll::is_anonymous(&relate.content_type, &relate.body)
+        {
+            return Err(Reason::BadKind.with("an anonymous poll cannot become anything else"));
         }
         let is_same =
             poll::is_same((&earlier.content_type[..], &earlier.body[..]), (&relate.content_type[..], &relate.body[..]));
@@ -132,9 +140,10 @@ impl Handlers {
             self.earlier_as_viewer(claims, &request.conversation, request.seq).await?;
         let mut choices = request.choices;
         choices.sort_unstable();
-        let invalid = poll.map_or(no_poll(request.seq), |PollRules { options, choices: max, .. }| {
+        let invalid = poll.map_or(no_poll(request.seq), |PollRules { options, choices: max, is_final, .. }| {
+            let rule = if is_final { ", in a first vote" } else { "" };
             let is = format!("{} choices up to {}", choices.len(), choices.last().unwrap_or(&0));
-            Reason::BadVote.invalid("choices", is, format!("at most {}, each below {options}", max.max(1)))
+            Reason::BadVote.invalid("choices", is, format!("at most {}, each below {options}{rule}", max.max(1)))
         });
         let relate = Relate {
             poll,
@@ -229,13 +238,14 @@ impl Handlers {
         }
         let answers = if header.relation() == Relation::Reply { header.about_seq } else { 0 };
         let edit = page.related.first().filter(|related| !related.edit.is_empty()).map(|related| decode(&related.edit));
-        let (content_type, body, edited_seq) = match edit.transpose()? {
+        let edit = edit.transpose()?;
+        let has_files = !header.files.is_empty() || edit.as_ref().is_some_and(|edit| !edit.header.files.is_empty());
+        let (content_type, body, edited_seq) = match edit {
             Some(edit) => (edit.header.content_type, edit.body, edit.header.seq),
             None => (header.content_type, body, 0),
         };
         let poll = poll::rules(&content_type, &body);
-        let (is_system, has_files) = (header.system, !header.files.is_empty());
-        let (author, is_deleted) = (header.sender, header.erased);
+        let (author, is_deleted, is_system) = (header.sender, header.erased, header.system);
         Ok(Earlier { poll, author, is_deleted, answers, is_system, has_files, content_type, body, edited_seq })
     }
 }

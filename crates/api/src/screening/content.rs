@@ -11,16 +11,16 @@ use stentor_proto::{
     v1::{EntityKind, Refusal, TextEntity},
 };
 
-use super::words::{WordFilters, blocked};
+use super::{
+    OWN_TYPES,
+    words::{WordFilters, blocked},
+};
 
-/// The start of Stentor's own content types.
-const OWN_TYPES: &[u8] = b"application/vnd.stentor.";
-/// The keys in those types and in buttons whose values are for programs. Others, such as a sticker's `picture`, can be shown.
+/// The keys in Stentor's own content types and in buttons whose values are for programs. Others, such as a sticker's `picture`, can be shown.
 const MACHINE_KEYS: &[&str] = &["currency", "data", "id", "payload", "zone"];
 /// The fields whose values are for programs.
 const MACHINE_FIELDS: &[&str] = &[fields::PUSH_SILENT, fields::SOURCE_ID, STREAM, "stentor.post", "stentor.thread"];
-/// The field with the author of a forwarded message, and its value for no author.
-const FORWARDED_FROM: &str = "stentor.forwarded_from";
+/// The author of a forwarded message that names none.
 const NO_AUTHOR: &str = "/";
 
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -73,7 +73,7 @@ impl Content {
         if format == Format::Json
             && let Some(json) = str::from_utf8(&self.body).ok().filter(|text| is_json(text))
         {
-            let is_own = self.content_type.to_ascii_lowercase().starts_with(OWN_TYPES);
+            let is_own = self.content_type.to_ascii_lowercase().starts_with(OWN_TYPES.as_bytes());
             new.body = mask_json(filters, "body", json, if is_own { MACHINE_KEYS } else { &[] })?.into();
             if new.body != self.body {
                 new.entities.clear();
@@ -88,7 +88,7 @@ impl Content {
         for (name, value) in &mut new.fields {
             if [fields::BUTTONS, fields::KEYBOARD].contains(&name.as_str()) && is_json(value) {
                 *value = mask_json(filters, "fields", value, MACHINE_KEYS)?;
-            } else if name == FORWARDED_FROM {
+            } else if name == fields::FORWARDED_FROM {
                 // Clients show it, but it can be a real id: a mask would name another user, and a refusal would hit the wrong one.
                 if !filters.find(value).is_empty() {
                     *value = NO_AUTHOR.to_owned();

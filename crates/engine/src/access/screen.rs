@@ -1,6 +1,6 @@
 //! Withholds events that lie within a reader's stays but reveal more than the reader may read: changes to hidden
-//! messages, links, applicants, bans and payments, and the subscribers of a channel. History pages and live pushes use the same
-//! rule. Messages are never withheld, so that all sessions share their frame.
+//! messages, links, applicants, bans and payments, anonymous voters, and the subscribers of a channel. History pages and live
+//! pushes use the same rule. Messages are never withheld, so that all sessions share their frame.
 
 use std::sync::OnceLock;
 
@@ -45,6 +45,7 @@ pub struct Restricted {
     subject: Bytes,
     /// The sender is the author of a message, whom its readers know.
     is_authored: bool,
+    is_anonymous_vote: bool,
     changes_subject: bool,
     changes_inviters: bool,
     /// The record without its sender, made once for all sessions.
@@ -113,6 +114,7 @@ impl Restricted {
             sender: header.sender.clone(),
             subject: header.subject.clone(),
             is_authored: relation == Relation::Edit,
+            is_anonymous_vote: relation == Relation::Voted && header.confidential,
             changes_subject: is_mute || kind == EventKind::RoleChanged,
             changes_inviters: change.permissions.is_some_and(|set| set.invite.is_some()),
             anonymous: OnceLock::new(),
@@ -148,7 +150,7 @@ impl Restricted {
         };
         Some(match is_for_reader {
             false => Shown::Hidden,
-            true if conceals && !is_sender && !self.is_authored => Shown::Anonymous,
+            true if (conceals || self.is_anonymous_vote) && !is_sender && !self.is_authored => Shown::Anonymous,
             true => Shown::Whole,
         })
     }
@@ -156,7 +158,15 @@ impl Restricted {
     fn item(&self, shown: Shown, record: &Bytes) -> Item {
         // The subject of a change to a message is the user whose reaction or vote a moderator has removed.
         let hides_subject = matches!(self.audience, Audience::ReadersOf(_) | Audience::Call);
-        let anonymous = || record::without_names(record, true, hides_subject).ok().map(Bytes::from);
+        let anonymous = || {
+            let mut nameless = record::without_names(record, true, hides_subject).ok()?;
+            // Read receipts could tell who was there at the time of a choice.
+            if self.is_anonymous_vote {
+                let header = EventHeader { choices: Vec::new(), ..record::header(&nameless).ok()? };
+                nameless = record::again(&nameless, &header, &[]).ok()?;
+            }
+            Some(Bytes::from(nameless))
+        };
         let record = match shown {
             Shown::Whole => Some(record.clone()),
             Shown::Anonymous => self.anonymous.get_or_init(anonymous).clone(),

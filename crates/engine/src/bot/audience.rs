@@ -15,6 +15,10 @@ use super::scope::has;
 
 /// The name of the feed's consumer that fills the inboxes.
 pub const CONSUMER: &str = "bots";
+/// The entry of `allowed_updates` that asks for reactions.
+pub const REACTIONS: &str = "message_reaction";
+/// The entry that asks for other users' changes of role, and for the changes of participants that the bot makes.
+pub const MEMBERS: &str = "chat_member";
 
 /// The kind of update that an event can become.
 fn kind_of(event: &Event) -> Option<BotUpdateKind> {
@@ -26,13 +30,16 @@ fn kind_of(event: &Event) -> Option<BotUpdateKind> {
         (_, Relation::Edit) => Some(BotUpdateKind::Edit),
         (_, Relation::Voted | Relation::PollEnded) => Some(BotUpdateKind::Vote),
         (_, Relation::Card) => Some(BotUpdateKind::Card),
+        (_, Relation::ReactionAdded | Relation::ReactionRemoved) => Some(BotUpdateKind::Reaction),
+        (_, Relation::AskedToJoin) => Some(BotUpdateKind::Applicant),
         _ => None,
     }
 }
 
 /// Whether an event can be an update for any bot. It needs no content.
-pub fn may_matter(event: &Event, is_bot: impl Fn(&str) -> bool) -> bool {
+pub fn may_matter(event: &Event, wants_reactions: bool, is_bot: impl Fn(&str) -> bool) -> bool {
     match kind_of(event) {
+        Some(BotUpdateKind::Reaction) => wants_reactions,
         Some(BotUpdateKind::Message | BotUpdateKind::Edit) => !event.deleted && !is_bot(&event.sender),
         kind => kind.is_some(),
     }
@@ -68,9 +75,9 @@ pub fn may_see(bot: &Bot, conversation: ConversationKind, message: &Event, answe
 }
 
 /// The update that an event of this conversation is for the bot. `answers_bot`: the event is about a message of the bot, or
-/// edits a reply to one.
+/// edits a reply to one. `allowed` is the bot's `allowed_updates`.
 pub fn update(
-    bot: &Bot,
+    (bot, allowed): (&Bot, &[String]),
     (conversation, kind): (&str, ConversationKind),
     event: &Event,
     answers_bot: bool,
@@ -82,14 +89,17 @@ pub fn update(
     let payment = event.card.as_deref().filter(|card| !card.payment.is_empty());
     let user = if payment.is_some() { &event.subject } else { &event.sender };
     // Bots cannot set each other off.
-    let is_human = !user.is_empty() && !is_bot(user);
+    let is_human = (!user.is_empty() || event.anonymous) && !is_bot(user);
+    let asks_for = |name: &str| allowed.iter().any(|it| it == name);
     let is_wanted = match update_kind {
         BotUpdateKind::Participant if kind == ConversationKind::Direct => false,
         BotUpdateKind::Participant if event.subject == bot.user => true,
         // A channel can conceal its subscribers.
-        BotUpdateKind::Participant => {
-            is_human && kind == ConversationKind::Group && event.kind() != EventKind::RoleChanged
-        }
+        BotUpdateKind::Participant if kind != ConversationKind::Group => false,
+        BotUpdateKind::Participant if asks_for(MEMBERS) => is_human || *user == bot.user,
+        BotUpdateKind::Participant => is_human && event.kind() != EventKind::RoleChanged,
+        BotUpdateKind::Applicant => is_human && has(bot, BotScope::Manage) && event.subject == *user,
+        BotUpdateKind::Reaction => is_human && asks_for(REACTIONS) && may_see(bot, kind, event, answers_bot),
         BotUpdateKind::Message | BotUpdateKind::Edit => is_human && may_see(bot, kind, event, answers_bot),
         _ => {
             let is_final =
@@ -97,14 +107,15 @@ pub fn update(
             is_human && answers_bot && is_final
         }
     };
+    let named = |user: &String| if event.anonymous { String::new() } else { user.clone() };
     is_wanted.then(|| BotUpdateRow {
         kind: update_kind as i32,
         conversation: conversation.to_owned(),
-        user: user.clone(),
+        user: named(user),
         seq: event.seq,
         about_seq: event.about_seq,
         payment: payment.map(|card| card.payment.clone()).unwrap_or_default(),
-        subject: event.subject.clone(),
+        subject: named(&event.subject),
         ..BotUpdateRow::default()
     })
 }
@@ -159,7 +170,7 @@ mod tests {
 
     fn gets(scopes: &[BotScope], kind: ConversationKind, event: &Event, answers_bot: bool) -> bool {
         let bot = Bot { user: "echo".into(), scopes: scopes.iter().map(|&it| it as i32).collect(), ..Bot::default() };
-        update(&bot, ("tea", kind), event, answers_bot, |user| ["echo", "other"].contains(&user)).is_some()
+        update((&bot, &[]), ("tea", kind), event, answers_bot, |user| ["echo", "other"].contains(&user)).is_some()
     }
 
     #[test]
@@ -200,7 +211,7 @@ mod tests {
         let bot = Bot { user: "echo".into(), scopes: vec![BotScope::Receive as i32], created_ms: 7, ..Bot::default() };
         let gets = |time_ms: u64| {
             let event = Event { time_ms, ..said("ann", "/go") };
-            update(&bot, ("tea", GROUP), &event, false, |_| false).is_some()
+            update((&bot, &[]), ("tea", GROUP), &event, false, |_| false).is_some()
         };
         assert_eq!([gets(6), gets(7)], [false, true]);
     }
@@ -228,6 +239,34 @@ mod tests {
             }
         };
         assert!(gets(GROUP, &payment(PaymentStatus::Paid), true) && !gets(GROUP, &payment(PaymentStatus::Open), true));
+    }
+
+    #[test]
+    fn reactions_roles_and_applicants_need_a_request_or_a_scope() {
+        let update = |event: &Event, scope: BotScope, allowed: &str| {
+            let bot =
+                Bot { user: "echo".into(), scopes: vec![BotScope::Receive as i32, scope as i32], ..Bot::default() };
+            update((&bot, &[allowed.into()]), ("tea", GROUP), event, event.anonymous, |user| user == "echo")
+        };
+        let related = |relation: Relation, subject: &str| Event {
+            kind: 0,
+            relation: relation as i32,
+            subject: subject.into(),
+            ..said("ann", "")
+        };
+        let promotion = Event { kind: EventKind::RoleChanged as i32, ..related(Relation::Unspecified, "bob") };
+        for (event, scope, allowed) in [
+            (related(Relation::ReactionAdded, ""), BotScope::ReadAll, REACTIONS),
+            (related(Relation::AskedToJoin, "ann"), BotScope::Manage, ""),
+            (promotion, BotScope::Send, MEMBERS),
+        ] {
+            assert!(update(&event, scope, allowed).is_some(), "{event:?}");
+            assert!(scope == BotScope::Send || update(&event, BotScope::Send, allowed).is_none(), "{event:?}");
+            assert!(allowed.is_empty() || update(&event, scope, "").is_none(), "{event:?}");
+        }
+        assert_eq!(update(&related(Relation::AskedToJoin, "bob"), BotScope::Manage, ""), None, "a refusal");
+        let vote = update(&Event { anonymous: true, ..related(Relation::Voted, "bob") }, BotScope::Send, "").unwrap();
+        assert_eq!((vote.user, vote.subject), Default::default());
     }
 
     #[test]

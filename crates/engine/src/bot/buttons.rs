@@ -4,13 +4,19 @@
 use std::{collections::BTreeMap, net::Ipv4Addr};
 
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use stentor_proto::{reason::Reason, v1::Refusal};
+use stentor_proto::{
+    reason::Reason,
+    v1::{EventHeader, Refusal},
+};
 
-use crate::entities::check_text;
 pub use crate::fields::{BUTTONS, KEYBOARD};
+use crate::{entities::check_text, fields};
 
 /// The field with the id of the stream that a message ends.
 pub const STREAM: &str = "stentor.stream";
+/// The field with a [`Button`] that opens a mini-app from a direct conversation's composer. It is in the bot's profile, and
+/// that in the conversation's details takes precedence.
+pub const MENU: &str = "stentor.menu";
 /// Bytes of a stream's id.
 pub const STREAM_BYTES: usize = 64;
 
@@ -73,6 +79,35 @@ pub fn app_text(fields: &Fields, url: &str) -> Option<String> {
     let keyboard = parse::<Keyboard>(fields, KEYBOARD).ok().flatten().unwrap_or_default();
     let mut all = buttons.rows.into_iter().chain(keyboard.rows).flatten();
     all.find(|button| button.app.as_deref() == Some(url)).map(|button| button.text)
+}
+
+/// The button of a value of [`MENU`], if it opens a mini-app.
+pub fn menu(json: &str) -> Option<Button> {
+    serde_json::from_str(json).ok().filter(|button: &Button| button.app.is_some() && check_button(button, true).is_ok())
+}
+
+/// Keeps the first buttons that fit into a small header.
+pub(crate) fn shorten(header: &mut EventHeader) {
+    let taken = [BUTTONS, KEYBOARD].map(|name| (name, parse::<Keyboard>(&header.fields, name).ok().flatten()));
+    header.fields.retain(|name, _| name != BUTTONS && name != KEYBOARD);
+    let used = fields::header_bytes(&header.fields) + fields::entity_header_bytes(&header.entities);
+    let mut left = fields::SMALL_BYTES_WITH_BUTTONS.saturating_sub(used);
+    for (name, value) in taken {
+        let Some(mut value) = value else { continue };
+        let mut fits = |bytes: usize| {
+            left = left.saturating_sub(bytes);
+            left > 0
+        };
+        // The field's name, its tags, and the members besides the rows.
+        let has_room = fits(80 + 2 * value.placeholder.len());
+        for row in &mut value.rows {
+            row.retain(|button| fits(serde_json::to_string(button).unwrap_or_default().len() + "[],".len()));
+        }
+        value.rows.retain(|row| !row.is_empty());
+        if has_room && (value.remove || !value.rows.is_empty()) {
+            header.fields.extend(serde_json::to_string(&value).map(|json| (name.to_owned(), json)));
+        }
+    }
 }
 
 /// Validates the fields of this module. Their size is checked already.
@@ -191,6 +226,19 @@ mod tests {
             [app_text(&app, "https://a.example"), app_text(&app, "https://b.example")],
             [Some("Go".into()), None]
         );
+    }
+
+    #[test]
+    fn a_small_header_keeps_the_first_buttons() {
+        let rows: Vec<_> = (0..100).map(|n| format!(r#"[{{"text":"\"{n}","data":"{n:064}"}}]"#)).collect();
+        let mut fields = field(BUTTONS, &format!(r#"{{"rows":[{}]}}"#, rows.join(",")));
+        fields.insert("other".into(), "x".repeat(2_000));
+        assert_eq!(fields::check(&fields, &[]), Ok(()));
+        let mut header = EventHeader { fields, ..EventHeader::default() };
+        shorten(&mut header);
+        assert_eq!(fields::check_within(&header.fields, &[], fields::SMALL_BYTES_WITH_BUTTONS), Ok(()));
+        let kept: Vec<_> = (0..100).filter(|n| has_data(&header.fields, &format!("{n:064}"))).collect();
+        assert_eq!((kept, header.fields["other"].len()), ((0..9).collect(), 2_000));
     }
 
     #[test]

@@ -2,9 +2,10 @@
 //! It goes in rounds: a read confirms the last round and returns the updates of the next one.
 //!
 //! An update that keeps failing stays in the inbox and holds up its own conversation, while the others go on. The updates that
-//! wait are known in memory only: a new holder meets them again.
+//! wait are known in memory only: a new holder meets them again. `runs` serves a webhook with several connections.
 
 mod retries;
+mod runs;
 #[cfg(test)]
 mod tests;
 
@@ -16,6 +17,7 @@ use stentor_proto::{
 };
 
 use self::retries::Retries;
+pub use self::runs::{MAX_CONNECTIONS, Run};
 use crate::{
     webhook::{Cause, Failure, MAX_RETRY_AFTER_MS},
     workers::Backoff,
@@ -56,6 +58,8 @@ pub fn type_name(kind: BotUpdateKind) -> &'static str {
         BotUpdateKind::Vote => "bot.vote",
         BotUpdateKind::Card => "bot.card",
         BotUpdateKind::Checkout => "bot.checkout",
+        BotUpdateKind::Reaction => "bot.reaction",
+        BotUpdateKind::Applicant => "bot.applicant",
     }
 }
 
@@ -91,13 +95,16 @@ pub struct Delivery {
 impl Delivery {
     /// Chooses the next round.
     pub fn next_read(&mut self, now_ms: u64) -> Read {
-        let next = self.retries.earliest();
+        let next = self.retries.earliest(now_ms);
         self.retrying =
             next.filter(|&(due_ms, _)| due_ms <= now_ms && self.retrying.is_none()).map(|(_, number)| number);
         Read {
             after: self.retrying.map_or(self.after, |number| number - 1),
             limit: self.handled().saturating_mul(2).clamp(1, MAX_ROUND),
-            retry_in_ms: next.map(|(due_ms, _)| due_ms.saturating_sub(now_ms)),
+            // Updates in flight have no due time.
+            retry_in_ms: next
+                .map(|(due_ms, _)| due_ms.saturating_sub(now_ms))
+                .or(self.has_waiting().then_some(MAX_WAIT_MS)),
         }
     }
 

@@ -47,3 +47,8 @@ pub fn require(bot: &Bot, scope: BotScope) -> Result<(), Refusal> {
 pub fn unknown(user: &str) -> Refusal {
     Reason::UnknownBot.with(format!("the app has no bot {}", quoted(user)))
 }
+
+/// The `allowed_updates` of the bot with this user id.
+pub fn allowed_updates<'a>(integrations: &'a Integrations, user: &str) -> &'a [String] {
+    find(integrations, user).map_or(&[], |stored| &stored.allowed_updates)
+}

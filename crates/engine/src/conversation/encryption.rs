@@ -116,7 +116,7 @@ pub(super) fn check_send(head: &ConversationRow, item: &RunItem) -> Result<(), R
 pub(super) fn check_relate(head: &ConversationRow, relate: &Relate) -> Result<(), Reason> {
     match relate.relation() {
         Relation::Edit => {
-            let is_ciphertext = relate.fields.is_empty() && !relate.body.is_empty();
+            let is_ciphertext = relate.fields.is_empty() && relate.files.is_empty() && !relate.body.is_empty();
             check_content(head, (&relate.content_type, &relate.entities), is_ciphertext)?;
             check_epoch(head, relate.expect_epoch)
         }

@@ -11,7 +11,7 @@ use stentor_proto::{
 };
 use twox_hash::XxHash3_64;
 
-use crate::{dedup::send_no::hash_words, fields, operation::id};
+use crate::{dedup::send_no::hash_words, fields, operation::id, rules::Rules};
 
 /// The value for `needs_role` of a user's message with these entities. The proposer sets it, since `apply` cannot see the
 /// policy.
@@ -28,13 +28,13 @@ pub(crate) fn are_used(item: &RunItem) -> bool {
 }
 
 /// Validates an item's files, fields and predecessor.
-pub(super) fn check(item: &RunItem) -> Result<(), Refusal> {
+pub(super) fn check(item: &RunItem, rules: &Rules) -> Result<(), Refusal> {
     if let Some(after) = &item.after {
         id(UserId::check(&after.user))?;
         id(ClientId::check(&after.client_id))?;
     }
     super::files::check_ids(&item.files)?;
-    fields::check(&item.fields, &item.entities)
+    fields::check_within(&item.fields, &item.entities, rules.bytes_with_buttons)
 }
 
 /// Whether an actor with this role may send the item.

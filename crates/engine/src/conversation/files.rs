@@ -6,6 +6,7 @@ pub mod policy;
 pub mod quota;
 pub mod read;
 pub(crate) mod removal;
+pub(super) mod replace;
 pub mod staging;
 #[cfg(test)]
 mod tests;

@@ -165,6 +165,9 @@ pub fn without(key: &RowKey, mut row: Row, user: &str) -> Option<Row> {
         Row::Related(row) => {
             row.reactions.iter_mut().for_each(|reaction| reaction.users.retain(|name| name != user));
             row.reactions.retain(|reaction| !reaction.users.is_empty());
+            if row.anonymous {
+                super::relate::poll::unname(row, user);
+            }
             row.votes.iter_mut().for_each(|votes| votes.users.retain(|name| name != user));
             while row.votes.pop_if(|votes| votes.users.is_empty()).is_some() {}
             row.readers.retain(|reader| reader.user != user);

@@ -24,7 +24,7 @@ use super::{
     vanish::{self, Vanishes},
 };
 use crate::{
-    apply::{ApplyError, Context, RUNS, Txn},
+    apply::{ApplyError, Context, LEVEL, RUNS, Txn},
     command,
     dedup::{
         client_id::{self as keys, Insert, Known},
@@ -128,7 +128,7 @@ pub fn item_of(mut send: v1::Send, client_key: Option<ClientKey>) -> RunItem {
 /// A send with its checksum. An invalid one becomes an item that only consumes the send's number. That item stores just the
 /// reason, so the full refusal is returned beside it.
 pub fn try_item(item: RunItem, max_body_bytes: usize) -> (RunItem, Option<Refusal>) {
-    let checked = match (Reason::from_number(item.refused), content(&item, Rules::at(RUNS))) {
+    let checked = match (Reason::from_number(item.refused), content(&item, Rules::at(LEVEL))) {
         (Some(reason), _) => Err(reason.with("`text` and `body` cannot be combined")),
         (None, Err(refusal)) if refusal.reason != Reason::BodyTooLarge.code() => Err(refusal),
         (None, checked) => Reason::BodyTooLarge.at_most(BODY, item.body.len(), max_body_bytes, "bytes").and(checked),
@@ -303,7 +303,7 @@ pub(super) fn content(item: &RunItem, rules: &Rules) -> Result<(), Refusal> {
     check_client_key(item.client_key.as_ref())?;
     check_content(&item.content_type, (item.body.len(), !item.files.is_empty()), rules)?;
     encryption::check_entities(&item.content_type, &item.entities, &item.body)?;
-    extras::check(item)
+    extras::check(item, rules)
 }
 
 pub(super) fn check_content(

@@ -75,7 +75,7 @@ fn sample(kind: Kind) -> Option<Row> {
             file: Some(stentor_proto::v1::File { id: FILE.into(), sender: USER.into(), seq: OLD, ..Default::default() }),
             expires_ms: 1, ..Default::default()
         }.into(),
-        Kind::Attached => internal::AttachedRow { files: vec![Attachment { id: FILE.into(), ..Default::default() }], deleted: false }.into(),
+        Kind::Attached => internal::AttachedRow { files: vec![Attachment { id: FILE.into(), ..Default::default() }], ..Default::default() }.into(),
         Kind::FileTimer => internal::FileTimerRow { id: FILE.into() }.into(),
         Kind::Uploads => internal::UploadsRow { count: 1 }.into(),
         Kind::Call => internal::CallRow {

@@ -1,15 +1,16 @@
 //! Handles events that exceed a device's frame limit, because they were accepted under a larger one. Each is replaced
-//! by a hidden range, so that the device's stream has no gap.
+//! by a hidden range, so that the device's stream has no gap. It also shortens headers that a released device cannot read.
 
 use stentor_proto::{
-    Message,
+    Bytes, Message,
     frame::{DEFAULT_MAX_BYTES, PREFIX_BYTES},
     ids::Seq,
-    v1::{Hello, Hidden, HiddenReason, Item, Response, item, response},
+    record,
+    v1::{Hello, Hidden, HiddenReason, HistoryResponse, Item, Response, item, response},
 };
 
 use super::client::credit_cost;
-use crate::{delivery::header, limits};
+use crate::{access::screen::body, bot::buttons, delivery::header, limits};
 
 /// What stands around an event in a frame besides the conversation's id: tags and lengths.
 const AROUND_BYTES: usize = 24;
@@ -55,6 +56,32 @@ pub fn fit(answer: &mut Response, frame_bytes: usize) {
     }
 }
 
+/// Shortens the headers of items for a device without `Hello.with_large_headers`.
+pub fn shorten_headers(items: &mut [Item]) {
+    for item in items {
+        if let Some(item::Item::Record(record)) = &mut item.item {
+            shorten_header(record);
+        }
+    }
+}
+
+/// The same for a page with its edits.
+pub fn shorten_page(page: &mut HistoryResponse) {
+    shorten_headers(&mut page.items);
+    page.related.iter_mut().for_each(|related| shorten_header(&mut related.edit));
+}
+
+fn shorten_header(record: &mut Bytes) {
+    if record::has_large_header(record)
+        && let Ok(mut header) = header(record)
+    {
+        buttons::shorten(&mut header);
+        if let Ok(short) = record::again(record, &header, &body(record)) {
+            *record = short.into();
+        }
+    }
+}
+
 fn withheld(item: Item) -> Item {
     match &item.item {
         Some(item::Item::Record(record)) => match header(record) {
@@ -69,8 +96,7 @@ fn withheld(item: Item) -> Item {
 mod tests {
     use stentor_proto::{
         frame::ServerFrame,
-        record,
-        v1::{EventHeader, Events, HistoryResponse},
+        v1::{EventHeader, Events},
     };
 
     use super::*;

@@ -6,6 +6,7 @@ mod connect;
 mod lookup;
 #[cfg(test)]
 mod peer_tests;
+mod pinned;
 mod pool;
 mod proxy;
 #[cfg(test)]
@@ -25,7 +26,7 @@ use serde::{Deserialize, Serialize};
 use stentor_proto::{reason::Reason, v1::Refusal};
 use thiserror::Error;
 
-pub use self::{allow::Allowed, proxy::ProxyUrl};
+pub use self::{allow::Allowed, pinned::certificate_sha256, proxy::ProxyUrl};
 use self::{
     allow::Rules,
     connect::{CONNECT_TIMEOUT, Dialer, Trust},
@@ -220,6 +221,15 @@ impl Outbound {
     #[must_use]
     pub fn with_own_connections(&self) -> Self {
         Self { own: Pools::new(self.own.dialer.clone()), users: self.users.clone() }
+    }
+
+    /// The same, for a server that must show the certificate with this SHA-256, whoever has signed it.
+    #[must_use]
+    pub fn pinned(&self, sha256: Bytes) -> Self {
+        Self {
+            own: Pools::pinned(self.own.dialer.clone(), Some(Arc::new(pinned::Pinned(sha256)))),
+            users: self.users.clone(),
+        }
     }
 
     /// Checks a URL before it is stored. A name that does not resolve now passes, since each request checks again.

@@ -1,6 +1,9 @@
 //! The requests that deliver one update: signed as Standard Webhooks, or in the format of Telegram's Bot API.
 
-use std::{sync::LazyLock, time::Duration};
+use std::{
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use prometheus_client::{
@@ -14,7 +17,7 @@ use stentor_engine::{
 };
 use stentor_proto::{DESCRIPTORS, Message, internal::StoredBot, v1::BotUpdate};
 use stentor_transport::{
-    outbound::{OutboundError, Request, Response},
+    outbound::{Outbound, OutboundError, Request, Response},
     webhook,
 };
 use stentor_worker::Lease;
@@ -43,36 +46,67 @@ impl Metrics {
     }
 }
 
-/// Makes one attempt to deliver an update.
-pub(super) async fn send(
-    lease: &Lease,
-    metrics: &Metrics,
-    stored: &StoredBot,
-    update: &BotUpdate,
-) -> Result<(), Failure> {
-    let (Some(bot), Some(target)) = (&stored.bot, webhook_of(stored)) else { return Err(failure("no webhook", 0)) };
-    if !target.telegram {
-        let key = target.secret.strip_prefix("whsec_").and_then(|key| STANDARD.decode(key).ok());
-        let key = key.ok_or_else(|| failure("the secret is not a `whsec_` key", 0))?;
-        let body = native_body(update).ok_or_else(|| unclear("the update has no JSON form"))?;
-        let id = request_id(lease.cluster.instance(), bot.number, update.number);
-        let headers = webhook::headers(&id, lease.cluster.host().wall_ms(), body.as_bytes(), &[key.as_slice()]);
-        return post(lease, metrics, Request::post(&target.url, headers, body)).await.map(drop);
+/// A bot's webhook with one version of its settings.
+pub(super) struct Receiver {
+    pub(super) stored: StoredBot,
+    lease: Arc<Lease>,
+    metrics: Metrics,
+    outbound: Outbound,
+}
+
+impl Receiver {
+    pub(super) fn new(lease: Arc<Lease>, metrics: Metrics, stored: StoredBot) -> Arc<Self> {
+        let shared = &lease.cluster.services().outbound;
+        let pin = stored.webhook.as_ref().map(|it| it.certificate_sha256.clone()).filter(|it| !it.is_empty());
+        let outbound = pin.map_or_else(|| shared.clone(), |sha256| shared.pinned(sha256));
+        Arc::new(Self { stored, lease, metrics, outbound })
     }
-    let parts = Box::pin(stentor_telegram::webhook_updates(&lease.handlers, &lease.app, stored, update)).await;
-    for part in parts.map_err(|refusal| unclear(&refusal.reason))? {
-        let mut headers = vec![("content-type", "application/json".to_owned())];
-        if !target.secret.is_empty() {
-            headers.push(("x-telegram-bot-api-secret-token", target.secret.clone()));
+
+    /// Makes one attempt to deliver an update.
+    pub(super) async fn send(&self, update: &BotUpdate) -> Result<(), Failure> {
+        let Self { lease, metrics, stored, .. } = self;
+        let (Some(bot), Some(target)) = (&stored.bot, webhook_of(stored)) else { return Err(failure("no webhook", 0)) };
+        if !target.telegram {
+            let key = target.secret.strip_prefix("whsec_").and_then(|key| STANDARD.decode(key).ok());
+            let key = key.ok_or_else(|| failure("the secret is not a `whsec_` key", 0))?;
+            let body = native_body(update).ok_or_else(|| unclear("the update has no JSON form"))?;
+            let id = request_id(lease.cluster.instance(), bot.number, update.number);
+            let headers = webhook::headers(&id, lease.cluster.host().wall_ms(), body.as_bytes(), &[key.as_slice()]);
+            return self.post(Request::post(&target.url, headers, body)).await.map(drop);
         }
-        let request = Request::post(&target.url, headers, part.to_string());
-        let response = post(lease, metrics, Request { max_response_bytes: MAX_METHOD_BYTES, ..request }).await?;
-        // The update is delivered whatever becomes of the method.
-        if !run_method(lease, stored, response).await {
-            metrics.failed_methods.inc();
+        let parts = Box::pin(stentor_telegram::webhook_updates(&lease.handlers, &lease.app, stored, update)).await;
+        for part in parts.map_err(|refusal| unclear(&refusal.reason))? {
+            let mut headers = vec![("content-type", "application/json".to_owned())];
+            if !target.secret.is_empty() {
+                headers.push(("x-telegram-bot-api-secret-token", target.secret.clone()));
+            }
+            let request = Request::post(&target.url, headers, part.to_string());
+            let response = self.post(Request { max_response_bytes: MAX_METHOD_BYTES, ..request }).await?;
+            // The update is delivered whatever becomes of the method.
+            if !run_method(lease, stored, response).await {
+                metrics.failed_methods.inc();
+            }
         }
+        Ok(())
     }
-    Ok(())
+
+    async fn post(&self, request: Request) -> Result<Response, Failure> {
+        let Self { lease, metrics, outbound, .. } = self;
+        let (result, sent) = match Box::pin(outbound.send(Request { timeout: TIMEOUT, ..request })).await {
+            Ok(response) if response.is_success() => ("delivered", Ok(response)),
+            Ok(response) => {
+                let wait = response.retry_after(lease.cluster.host().wall_ms()).unwrap_or_default();
+                let wait_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
+                let failure = failure(&format!("HTTP status {}", response.status), wait_ms);
+                ("refused", Err(Failure { cause: Cause::of_status(response.status), ..failure }))
+            }
+            Err(error @ OutboundError::Timeout) => ("timeout", Err(unclear(&error.to_string()))),
+            Err(error @ OutboundError::Denied) => ("denied", Err(failure(&error.to_string(), 0))),
+            Err(error) => ("unreachable", Err(unclear(&error.to_string()))),
+        };
+        metrics.requests.get_or_create(&[("result", result)]).inc();
+        sent
+    }
 }
 
 /// Runs the method in a response, if it has one. Returns false if that fails.
@@ -88,24 +122,6 @@ async fn run_method(lease: &Lease, stored: &StoredBot, response: Response) -> bo
         && Box::pin(stentor_telegram::call_from_webhook(handlers, app, stored, &content_type, response.body.into()))
             .await
             .is_ok()
-}
-
-async fn post(lease: &Lease, metrics: &Metrics, request: Request) -> Result<Response, Failure> {
-    let (result, sent) =
-        match Box::pin(lease.cluster.services().outbound.send(Request { timeout: TIMEOUT, ..request })).await {
-            Ok(response) if response.is_success() => ("delivered", Ok(response)),
-            Ok(response) => {
-                let wait = response.retry_after(lease.cluster.host().wall_ms()).unwrap_or_default();
-                let wait_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
-                let failure = failure(&format!("HTTP status {}", response.status), wait_ms);
-                ("refused", Err(Failure { cause: Cause::of_status(response.status), ..failure }))
-            }
-            Err(error @ OutboundError::Timeout) => ("timeout", Err(unclear(&error.to_string()))),
-            Err(error @ OutboundError::Denied) => ("denied", Err(failure(&error.to_string(), 0))),
-            Err(error) => ("unreachable", Err(unclear(&error.to_string()))),
-        };
-    metrics.requests.get_or_create(&[("result", result)]).inc();
-    sent
 }
 
 fn failure(error: &str, retry_after_ms: u64) -> Failure {

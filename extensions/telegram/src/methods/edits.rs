@@ -3,17 +3,20 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
+use stentor_engine::{bot::scope, conversation::files::attachment, rate::Meter, text::Text};
 use stentor_proto::{
-    method::{conversations, messages},
+    method::messages,
     reason::Reason,
-    v1::{DeleteRequest, EditRequest, EndPollRequest, Event, PinRequest, ReactRequest, ShowRequest, event::Content},
+    v1::{BotScope, DeleteRequest, EditRequest, EndPollRequest, Event, File, PinRequest, ReactRequest, event::Content},
 };
+use stentor_transport::token::Claims;
 
+use super::{media::input_media, sends::place};
 use crate::{
     Call, Error,
     call::Chat,
     keyboards::{self, BUTTONS},
-    objects::{self, string},
+    objects, options,
 };
 
 const NOT_MODIFIED: &str = "message is not modified: specified new message content and reply markup are exactly the same \
@@ -32,37 +35,91 @@ fn edit_request(chat: &Chat, message: &Event) -> EditRequest {
     }
 }
 
-/// Replaces the inline keyboard, and the text with the parameter `part`.
-pub(super) async fn edit(call: &Call<'_>, part: Option<&str>) -> Result<Value, Error> {
-    let chat = call.chat().await?;
-    let mut message = call.message(&chat, "edit").await?;
-    if message.sender != call.bot.user {
-        return Err(Error::bad("message can't be edited"));
+/// An edit of the bot's own message, which replaces its inline keyboard too.
+struct Editing {
+    chat: Chat,
+    message: Event,
+    before: EditRequest,
+}
+
+impl Editing {
+    async fn begin(call: &Call<'_>) -> Result<Self, Error> {
+        let chat = call.chat().await?;
+        let mut message = call.message(&chat, "edit").await?;
+        if message.sender != call.bot.user {
+            return Err(Error::bad("message can't be edited"));
+        }
+        let before = edit_request(&chat, &message);
+        message.fields.remove(BUTTONS);
+        match keyboards::field(&call.params.json("reply_markup")?)? {
+            Some((name, _)) if name != BUTTONS => return Err(Error::bad("inline keyboard expected")),
+            buttons => message.fields.extend(buttons),
+        }
+        Ok(Self { chat, message, before })
     }
-    let before = edit_request(&chat, &message);
+
+    fn set_text(&mut self, text: Text) {
+        (self.message.content, self.message.entities) = (Some(Content::Text(text.body)), text.entities);
+    }
+
+    /// `files` replace the message's, unless there are none.
+    async fn finish(self, call: &Call<'_>, files: &[File]) -> Result<Value, Error> {
+        let Self { chat, mut message, before } = self;
+        let ids = files.iter().map(|file| file.id.clone()).collect();
+        let request = EditRequest { files: ids, ..edit_request(&chat, &message) };
+        if request == before {
+            return Err(Error::bad(NOT_MODIFIED));
+        }
+        let edited = call.api::<messages::Edit>(request).await;
+        edited.map_err(|error| chat.explain(error).or_if(Reason::UnknownEvent, 400, "message to edit not found"))?;
+        if !files.is_empty() {
+            message.files = files.iter().map(attachment).collect();
+        }
+        let shown = call.outline(&chat).await;
+        let mut result = call.scene(&chat, &shown, &BTreeMap::new(), files).message(&message);
+        result["edit_date"] = (call.now_ms() / 1_000).into();
+        Ok(call.with_short_ids(&chat, vec![result]).await?.pop().unwrap_or_default())
+    }
+}
+
+/// Replaces the text with the parameter `part`.
+pub(super) async fn edit(call: &Call<'_>, part: Option<&str>) -> Result<Value, Error> {
+    let mut editing = Editing::begin(call).await?;
     if let Some(part) = part {
-        let is_caption = part == "caption";
-        if message.files.is_empty() == is_caption || !before.body.is_empty() {
+        if editing.message.files.is_empty() == (part == "caption") || !editing.before.body.is_empty() {
             return Err(Error::bad(format!("there is no {part} in the message to edit")));
         }
-        let text = call.text(&call.params, part).await?;
-        (message.content, message.entities) = (Some(Content::Text(text.body)), text.entities);
+        editing.set_text(call.text(&call.params, part).await?);
     }
-    message.fields.remove(BUTTONS);
-    match keyboards::field(&call.params.json("reply_markup")?)? {
-        Some((name, _)) if name != BUTTONS => return Err(Error::bad("inline keyboard expected")),
-        buttons => message.fields.extend(buttons),
+    editing.finish(call, &[]).await
+}
+
+/// The files of an album share an id, so the call cannot name one of them.
+pub(super) async fn media(call: &Call<'_>) -> Result<Value, Error> {
+    let item = call.params.object("media")?;
+    options::check(&item)?;
+    let mut editing = Editing::begin(call).await?;
+    if !editing.before.body.is_empty() || editing.message.files.len() > 1 {
+        return Err(Error::bad("message media can't be edited"));
     }
-    let request = edit_request(&chat, &message);
-    if request == before {
-        return Err(Error::bad(NOT_MODIFIED));
+    editing.set_text(call.text(&item, "caption").await?);
+    let file = input_media(call, &editing.chat, &item).await?;
+    editing.finish(call, &[file]).await
+}
+
+pub(super) async fn live_location(call: &Call<'_>, stops: bool) -> Result<Value, Error> {
+    let mut editing = Editing::begin(call).await?;
+    let mut body = objects::body_of(&editing.message, objects::LOCATION);
+    if body["live_until_ms"].as_u64().is_none_or(|until_ms| until_ms <= call.now_ms()) {
+        return Err(Error::bad("message can't be edited"));
     }
-    let edited = call.api::<messages::Edit>(request).await;
-    edited.map_err(|error| chat.explain(error).or_if(Reason::UnknownEvent, 400, "message to edit not found"))?;
-    let shown = call.outline(&chat).await;
-    let mut result = call.scene(&chat, &shown, &BTreeMap::new(), &[]).message(&message);
-    result["edit_date"] = (call.now_ms() / 1_000).into();
-    Ok(call.with_short_ids(&chat, vec![result]).await?.pop().unwrap_or_default())
+    if stops {
+        body["live_until_ms"] = 0.into();
+    } else {
+        place(&call.params, &mut body, editing.message.time_ms)?;
+    }
+    editing.message.content = Some(Content::Body(body.to_string().into()));
+    editing.finish(call, &[]).await
 }
 
 /// Returns whether the message was there.
@@ -73,7 +130,16 @@ async fn delete_one(call: &Call<'_>, chat: &Chat, id: u64) -> Result<bool, Error
         return Ok(false);
     }
     let request = DeleteRequest { conversation: chat.id.clone(), seq, client_id: String::new() };
-    match call.api::<messages::Delete>(request).await {
+    // As in Telegram, a bot can delete what a user has sent to it, such as a password. No role allows that.
+    let deleted = if chat.is_direct && [BotScope::Send, BotScope::Manage].iter().all(|it| scope::has(&call.bot, *it)) {
+        let Some(message) = call.find_message(chat, seq).await? else { return Ok(false) };
+        call.charge(Meter::Sends)?;
+        let claims = Claims { admin: message.sender != call.bot.user && !message.system, ..call.caller.claims.clone() };
+        Box::pin(call.handlers.delete(&claims, request)).await.map_err(Error::from)
+    } else {
+        call.api::<messages::Delete>(request).await
+    };
+    match deleted {
         Ok(deleted) => Ok(deleted.seq > 0),
         Err(error) if error.is(Reason::UnknownEvent) => Ok(false),
         Err(error) => {
@@ -89,10 +155,7 @@ pub(super) async fn delete(call: &Call<'_>) -> Result<Value, Error> {
 }
 
 pub(super) async fn delete_all(call: &Call<'_>) -> Result<Value, Error> {
-    let ids = call.params.list("message_ids", 100)?;
-    let ids: Option<Vec<u64>> = ids.iter().map(|id| id.as_u64().or_else(|| string(id).parse().ok())).collect();
-    let ids = ids.filter(|ids| !ids.is_empty()).ok_or_else(|| Error::bad("invalid message_ids specified"))?;
-    let chat = call.chat().await?;
+    let (ids, chat) = (call.params.message_ids()?, call.chat().await?);
     for id in ids {
         delete_one(call, &chat, id).await?;
     }
@@ -132,16 +195,26 @@ pub(super) async fn react(call: &Call<'_>) -> Result<Value, Error> {
     Ok(true.into())
 }
 
+async fn set_pinned(call: &Call<'_>, chat: &Chat, seq: u64, remove: bool) -> Result<Value, Error> {
+    let request = PinRequest { conversation: chat.id.clone(), seq, remove, client_id: String::new() };
+    call.api::<messages::Pin>(request).await.map(|_| true.into())
+}
+
 /// Without a `message_id`, the latest pin is removed.
 pub(super) async fn pin(call: &Call<'_>, remove: bool) -> Result<Value, Error> {
+    if remove && !call.params.is_set("message_id") {
+        let (chat, shown) = call.show().await?;
+        let seq = shown.pinned.last().ok_or_else(|| Error::bad("message to unpin not found"))?;
+        return set_pinned(call, &chat, *seq, remove).await;
+    }
     let chat = call.chat().await?;
-    let seq = if remove && call.params.text("message_id").is_empty() {
-        let shown =
-            call.api::<conversations::Show>(ShowRequest { conversation: chat.id.clone(), linearizable: true }).await?;
-        *shown.pinned.last().ok_or_else(|| Error::bad("message to unpin not found"))?
-    } else {
-        call.seq_of(&chat, call.params.required_number("message_id")?).await?
-    };
-    call.api::<messages::Pin>(PinRequest { conversation: chat.id, seq, remove, client_id: String::new() }).await?;
+    set_pinned(call, &chat, call.seq_of(&chat, call.params.required_number("message_id")?).await?, remove).await
+}
+
+pub(super) async fn unpin_all(call: &Call<'_>) -> Result<Value, Error> {
+    let (chat, shown) = call.show().await?;
+    for seq in shown.pinned {
+        set_pinned(call, &chat, seq, true).await?;
+    }
     Ok(true.into())
 }

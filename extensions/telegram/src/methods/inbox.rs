@@ -1,7 +1,7 @@
 //! The methods about the bot itself: its updates, its webhook and its commands.
 
 use serde_json::{Value, json};
-use stentor_engine::bot::scope;
+use stentor_engine::bot::{delivery::MAX_CONNECTIONS, scope};
 use stentor_proto::{
     method::bots,
     reason::Reason,
@@ -10,27 +10,41 @@ use stentor_proto::{
         SetCommandsRequest,
     },
 };
+use stentor_transport::outbound;
 
-use crate::{Call, Error, objects::string, short_ids::translate_page, updates};
+use crate::{Call, Error, objects::string, params::shortened, short_ids::translate_page, updates};
 
 const MAX_WAIT_S: i64 = 50;
+const DEFAULT_CONNECTIONS: u32 = 40;
 /// The pages that one call passes over. They cover a full inbox.
 const MAX_PAGES: usize = 1_100;
 const MAX_DESCRIPTION_BYTES: usize = 256;
+/// These are optional in Telegram's reference, but some libraries require them.
+const ABSENT_FEATURES: [&str; 10] = [
+    "supports_inline_queries",
+    "supports_guest_queries",
+    "supports_join_request_queries",
+    "needs_inline_query_location",
+    "can_connect_to_business",
+    "can_manage_bots",
+    "has_main_web_app",
+    "has_topics_enabled",
+    "has_topic_sidebar",
+    "allows_users_to_create_topics",
+];
 
 pub(super) async fn get_me(call: &Call<'_>) -> Result<Value, Error> {
     let (me, bot) = (call.api::<bots::GetMe>(GetMeRequest {}).await?, &call.bot);
-    Ok(json!({
+    let mut user = json!({
         "id": bot.number,
         "is_bot": true,
         "first_name": if me.name.is_empty() { &bot.user } else { &me.name },
         "username": bot.user,
         "can_join_groups": true,
         "can_read_all_group_messages": scope::has(bot, BotScope::ReadAll),
-        "supports_inline_queries": false,
-        "can_connect_to_business": false,
-        "has_main_web_app": false,
-    }))
+    });
+    ABSENT_FEATURES.iter().for_each(|key| user[*key] = false.into());
+    Ok(user)
 }
 
 /// The parameter `allowed_updates`, in the order in which it is stored.
@@ -106,16 +120,26 @@ pub(super) async fn get_updates(call: &Call<'_>) -> Result<Value, Error> {
 }
 
 pub(super) async fn set_webhook(call: &Call<'_>, url: String) -> Result<Value, Error> {
-    if call.params.file("certificate").is_some() {
-        return Err(Error::bad("bad webhook: certificate is not supported; the operator can set `outbound.ca`"));
-    }
+    let pem = call.params.file("certificate", &call.params.text("certificate"));
+    let pin = pem.map_or(Some(Default::default()), |pem| outbound::certificate_sha256(&pem.content));
+    let certificate_sha256 = pin.ok_or_else(|| Error::bad("bad webhook: certificate must be in PEM format"))?;
+    let given = call.params.number::<u32>("max_connections")?.filter(|it| *it > 0);
+    let max_connections = given.unwrap_or(DEFAULT_CONNECTIONS).min(MAX_CONNECTIONS);
     // The updates go first, or the new webhook would get them.
     if call.params.flag("drop_pending_updates") {
         call.api::<bots::GetUpdates>(GetUpdatesRequest { drop_pending: true, ..GetUpdatesRequest::default() }).await?;
     }
     let telegram = !url.is_empty();
     let secret = if telegram { call.params.text("secret_token") } else { String::new() };
-    let request = SetBotWebhookRequest { url, telegram, secret, allowed_updates: given_types(call)?, keep_url: false };
+    let request = SetBotWebhookRequest {
+        url,
+        telegram,
+        secret,
+        allowed_updates: given_types(call)?,
+        keep_url: false,
+        max_connections,
+        certificate_sha256,
+    };
     let denied = format!("bad webhook: {}", Reason::AddressDenied.text());
     call.api::<bots::SetWebhook>(request).await.map_err(|error| error.or_if(Reason::AddressDenied, 400, &denied))?;
     Ok(true.into())
@@ -125,8 +149,12 @@ pub(super) async fn get_webhook_info(call: &Call<'_>) -> Result<Value, Error> {
     let inbox = call.api::<bots::GetMe>(GetMeRequest {}).await?.inbox.unwrap_or_default();
     let stored = call.handlers.stored_bot(&call.caller.claims.app, &call.bot.user)?;
     // Bots compare the whole address with their own.
-    let url = stored.webhook.map(|webhook| webhook.url).unwrap_or_default();
-    let mut info = json!({"url": url, "has_custom_certificate": false, "pending_update_count": inbox.pending});
+    let SetBotWebhookRequest { url, certificate_sha256, max_connections, .. } = stored.webhook.unwrap_or_default();
+    let is_pinned = !certificate_sha256.is_empty();
+    let mut info = json!({"url": url, "has_custom_certificate": is_pinned, "pending_update_count": inbox.pending});
+    if !url.is_empty() {
+        info["max_connections"] = max_connections.max(1).into();
+    }
     if !url.is_empty() && !inbox.last_error.is_empty() {
         info["last_error_date"] = (inbox.last_error_ms / 1_000).into();
         info["last_error_message"] = inbox.last_error.into();
@@ -146,10 +174,9 @@ fn is_main_list(call: &Call<'_>) -> Result<bool, Error> {
 
 pub(super) async fn set_commands(call: &Call<'_>) -> Result<Value, Error> {
     let command = |command: &Value| {
-        let description = string(&command["description"]);
-        let end = (0..=MAX_DESCRIPTION_BYTES).rev().find(|end| description.is_char_boundary(*end)).unwrap_or_default();
+        let description = shortened(string(&command["description"]), MAX_DESCRIPTION_BYTES).to_owned();
         let name = string(&command["command"]).trim_start_matches('/').to_owned();
-        BotCommand { name, description: description[..end].to_owned(), private: false }
+        BotCommand { name, description, private: command["is_ephemeral"] == true }
     };
     let commands = call.params.list("commands", 100)?.iter().map(command).collect();
     replace_commands(call, commands).await.map_err(|error| error.or_if(Reason::Malformed, 400, "BOT_COMMAND_INVALID"))
@@ -167,5 +194,9 @@ pub(super) async fn get_commands(call: &Call<'_>) -> Result<Value, Error> {
         return Ok(json!([]));
     }
     let commands = call.api::<bots::GetMe>(GetMeRequest {}).await?.commands;
-    Ok(commands.iter().map(|it| json!({"command": it.name, "description": it.description})).collect())
+    let described = |command: &BotCommand| match command.private {
+        true => json!({"command": command.name, "description": command.description, "is_ephemeral": true}),
+        false => json!({"command": command.name, "description": command.description}),
+    };
+    Ok(commands.iter().map(described).collect())
 }

@@ -1,4 +1,4 @@
-//! Sends and copies messages with files, and names the files for download.
+//! Sends messages with files, and names the files for download.
 
 use futures_util::FutureExt;
 use serde_json::{Value, json};
@@ -7,11 +7,11 @@ use stentor_gateway::extension::Upload;
 use stentor_proto::{
     method::files,
     reason::Reason,
-    v1::{CopyFileRequest, EntityKind, EventKind, File, FileKind, GetFilesRequest, Send, event::Content},
+    v1::{CopyFileRequest, File, FileKind, GetFilesRequest},
 };
 
 use super::sends::{of_text, post, post_one};
-use crate::{Call, Error, Params, call::Chat, ids, keyboards, objects};
+use crate::{Call, Error, Params, call::Chat, ids, keyboards, options};
 
 const MAX_FILES: usize = 10;
 const MAX_PHOTO_DOWNLOAD_BYTES: usize = 5 * 1024 * 1024;
@@ -26,7 +26,7 @@ async fn file(
 ) -> Result<File, Error> {
     let given = params.text(name);
     let mut file = File { kind: kind.unwrap_or(BY_CONTENT).into(), ..File::default() };
-    let content = if let Some(part) = call.params.file(given.strip_prefix("attach://").unwrap_or(name)) {
+    let content = if let Some(part) = call.params.file(name, &given) {
         if part.content.is_empty() {
             return Err(Error::bad("file must be non-empty"));
         }
@@ -56,7 +56,7 @@ async fn file(
     store.upload(&chat.id, file, content).boxed().await.map_err(|refusal| chat.explain(refusal.into()))
 }
 
-async fn copy_file(call: &Call<'_>, conversation: String, id: String, to: &Chat) -> Result<File, Error> {
+pub(super) async fn copy_file(call: &Call<'_>, conversation: String, id: String, to: &Chat) -> Result<File, Error> {
     let request = CopyFileRequest { conversation, id, to_conversation: to.id.clone(), client_id: String::new() };
     call.api::<files::Copy>(request).await.map_err(|error| to.explain(error))
 }
@@ -69,56 +69,34 @@ pub(super) async fn send(call: &Call<'_>, name: &str, kind: Option<FileKind>) ->
     post_one(call, &chat, of_text(caption), &[file]).await
 }
 
+/// The file of an `InputMedia`.
+pub(super) async fn input_media(call: &Call<'_>, chat: &Chat, item: &Params) -> Result<File, Error> {
+    let kind = match item.text("type").as_str() {
+        "photo" => Some(FileKind::Picture),
+        "video" => Some(FileKind::Video),
+        "audio" => Some(FileKind::Audio),
+        "document" => Some(FileKind::Unspecified),
+        "animation" => None,
+        _ => {
+            return Err(Error::bad(
+                "can't parse InputMedia: its type must be photo, video, animation, audio or document",
+            ));
+        }
+    };
+    file(call, chat, (item, "media"), kind).await
+}
+
 /// An album is one message, which has the first caption.
 pub(super) async fn send_group(call: &Call<'_>) -> Result<Value, Error> {
     let items: Vec<_> = call.params.list("media", MAX_FILES)?.into_iter().map(Params::of).collect();
+    items.iter().try_for_each(options::check)?;
     let captioned = items.iter().find(|item| !item.text("caption").is_empty()).or(items.first());
     let caption = call.text(captioned.ok_or_else(|| Error::bad("media is empty"))?, "caption").await?;
     let (chat, mut files) = (call.chat().await?, Vec::new());
     for item in &items {
-        let kind = match item.text("type").as_str() {
-            "photo" => FileKind::Picture,
-            "video" => FileKind::Video,
-            "audio" => FileKind::Audio,
-            "document" => FileKind::Unspecified,
-            _ => return Err(Error::bad("can't parse InputMedia: its type must be photo, video, audio or document")),
-        };
-        files.push(file(call, &chat, (item, "media"), Some(kind)).await?);
+        files.push(input_media(call, &chat, item).await?);
     }
     Ok(post(call, &chat, of_text(caption), &files).await?.into())
-}
-
-pub(super) async fn copy(call: &Call<'_>, is_forward: bool) -> Result<Value, Error> {
-    let verb = if is_forward { "forward" } else { "copy" };
-    let (from, to) = (call.chat_in("from_chat_id").await?, call.chat().await?);
-    let original = call.message(&from, verb).await?;
-    if !call.may_read(&from, &original) {
-        return Err(Error::bad(format!("message to {verb} not found")));
-    }
-    let is_message = matches!(original.kind(), EventKind::Message | EventKind::Action);
-    let vanishes = original.vanishes_ms > 0 || original.vanish_after_read_ms > 0;
-    if !is_message || vanishes || !objects::body_of(&original, objects::INVOICE).is_null() {
-        return Err(Error::bad(format!("the message can't be {}", if is_forward { "forwarded" } else { "copied" })));
-    }
-    let mut send = Send { content_type: original.content_type, entities: original.entities, ..Send::default() };
-    send.entities.retain(|entity| !matches!(entity.kind(), EntityKind::Mention | EntityKind::MentionAll));
-    match original.content {
-        Some(Content::Text(text)) => send.text = text,
-        Some(Content::Body(body)) => send.body = body,
-        None => {}
-    }
-    if is_forward {
-        let author = if original.sender.is_empty() { "/".to_owned() } else { original.sender };
-        send.fields.insert("stentor.forwarded_from".into(), author);
-    } else if !original.files.is_empty() && !call.params.text("caption").is_empty() {
-        send = of_text(call.text(&call.params, "caption").await?);
-    }
-    let mut files = Vec::new();
-    for attachment in original.files {
-        files.push(copy_file(call, from.id.clone(), attachment.id, &to).await?);
-    }
-    let message = post_one(call, &to, send, &files).await?;
-    Ok(if is_forward { message } else { json!({"message_id": message["message_id"]}) })
 }
 
 pub(super) async fn get_file(call: &Call<'_>) -> Result<Value, Error> {

@@ -7,7 +7,7 @@ use stentor_proto::{
     v1::{BotAnswerRequest, ConfirmCheckoutRequest},
 };
 
-use crate::{Call, Error, ids};
+use crate::{Call, Error, ids, params::shortened};
 
 const BAD_QUERY: &str = "query is too old and response timeout expired or query ID is invalid";
 const MAX_REFUSAL_BYTES: usize = 256;
@@ -26,8 +26,8 @@ pub(super) async fn answer_checkout(call: &Call<'_>) -> Result<Value, Error> {
     let params = &call.params;
     let [conversation, payment] =
         ids::unpack(&params.text("pre_checkout_query_id")).ok_or_else(|| Error::bad(BAD_QUERY))?;
-    let mut refusal = if params.flag("ok") { String::new() } else { params.required("error_message")? };
-    refusal.truncate((0..=MAX_REFUSAL_BYTES).rev().find(|end| refusal.is_char_boundary(*end)).unwrap_or_default());
+    let refusal = if params.flag("ok") { String::new() } else { params.required("error_message")? };
+    let refusal = shortened(&refusal, MAX_REFUSAL_BYTES).to_owned();
     let confirmed = call.api::<payments::Confirm>(ConfirmCheckoutRequest { conversation, payment, refusal }).await;
     confirmed.map_err(|error| error.or_if(Reason::UnknownPayment, 400, BAD_QUERY))?;
     Ok(true.into())

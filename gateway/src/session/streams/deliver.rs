@@ -9,7 +9,10 @@ use stentor_engine::{
     conversation::public::NOBODY,
     delivery::{Deliver, Delivery, HeadNews, Next, Run, Step, run_of_items},
     limits,
-    session::{client::credit_cost, frames::fitting},
+    session::{
+        client::credit_cost,
+        frames::{fitting, shorten_headers},
+    },
     slots::is_wrong_shard,
 };
 use stentor_proto::{
@@ -329,7 +332,10 @@ impl Session {
     }
 
     /// Queues items in as many frames as they need.
-    fn push_items(&mut self, conversation: String, items: Vec<Item>) {
+    fn push_items(&mut self, conversation: String, mut items: Vec<Item>) {
+        if !self.with_large_headers {
+            shorten_headers(&mut items);
+        }
         let frame_bytes = self.core.config.limits.max_frame_bytes - limits::FRAME_OVERHEAD_BYTES;
         let mut part = Vec::new();
         let mut bytes = 0;

@@ -61,7 +61,8 @@ impl Session {
     /// The frame of a push that has withheld events, and its cost in credit. All outsiders whom it does not name share it.
     pub(super) fn outsiders_frame<'p>(&self, place: Place, push: &'p Push) -> Option<&'p (Bytes, u64)> {
         let is_named = push.run.restricted.iter().any(|event| event.names(self.name()));
-        if push.run.restricted.is_empty() || push.run.has_erased || push.short.is_some() || is_named {
+        let depends_on_device = push.run.has_erased || push.run.has_large_header || push.short.is_some();
+        if push.run.restricted.is_empty() || depends_on_device || is_named {
             return None;
         }
         let sight = self.sight(place);
@@ -77,7 +78,7 @@ impl Session {
 
     /// How this session gets a push.
     pub(super) fn screen_push(&self, place: Place, push: &Push) -> Live {
-        if push.run.has_erased && !self.with_deleted {
+        if push.run.has_erased && !self.with_deleted || push.run.has_large_header && !self.with_large_headers {
             return Live::Pull;
         }
         if push.run.restricted.is_empty() {

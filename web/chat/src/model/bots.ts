@@ -6,6 +6,7 @@ import {
   type BotAnswer,
   Bots,
   type ConversationBot,
+  EntityKind,
   type Event,
   keyboardOf,
   Relation,
@@ -84,7 +85,7 @@ export class RoomBots {
     if (!this.all.length) return undefined;
     const [{ timeline }, key] = [this.room, accountKey("keyboard", this.room.id)];
     const isOfBot = ({ sender }: Event): boolean => this.all.some(({ user }) => user === sender);
-    const last = timeline.events.findLast((event) => isOfBot(event) && keyboardOf(event));
+    const last = timeline.events.findLast((event) => isOfBot(event) && this.#hasKeyboardForUser(event));
     this.#keyboardSeq ??= BigInt(readJson<string>("localStorage", key) ?? 0);
     if (last && last.seq > this.#keyboardSeq) {
       this.#keyboardSeq = last.seq;
@@ -93,6 +94,13 @@ export class RoomBots {
     const event = this.#keyboardSeq ? timeline.find(this.#keyboardSeq) : undefined;
     const keyboard = event && isOfBot(event) ? keyboardOf(event) : undefined;
     return event && keyboard?.rows.length ? { event, keyboard } : undefined;
+  }
+
+  #hasKeyboardForUser(event: Event): boolean {
+    const [keyboard, { chat, partner, timeline }] = [keyboardOf(event), this.room];
+    if (!keyboard?.selective || partner) return !!keyboard;
+    const isMentioned = event.entities.some(({ kind, value }) => kind === EntityKind.MENTION && value === chat.user);
+    return isMentioned || (event.aboutSeq > 0n && timeline.find(event.aboutSeq)?.sender === chat.user);
   }
 
   /** Views check again that the sender is a bot, since its profile may still be loading. */

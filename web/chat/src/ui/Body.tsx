@@ -186,24 +186,37 @@ function Spoiler({ children }: { children: ComponentChildren }): VNode {
   );
 }
 
-function Poll({ room, event: { seq, poll, sender }, content }: Props<"poll">): VNode {
+function Poll({ room, event: { seq, poll, sender, editedSeq }, content }: Props<"poll">): VNode {
   const { question, options, choices: most = 1, ends_ms } = content;
   /** What was chosen here, until the result has it. */
   const chosen = useSignal<number[] | undefined>(undefined);
   const [own, voters, conversation] = [chosen.value ?? poll?.own ?? [], poll?.voters ?? 0, room.id];
   const hasEnded = poll?.ended || (!!ends_ms && ends_ms <= Date.now());
-  const vote = async (option: number): Promise<void> => {
-    const choices = own.includes(option) ? own.filter((other) => other !== option) : [...own, option].slice(-most);
-    chosen.value = choices;
-    await room.client.vote({ conversation, seq, choices }).catch(room.chat.report);
+  const [isFinal, isEncrypted] = [content.final === true, room.isEncrypted];
+  const [isSettled, needsButton] = [isFinal && !!poll?.own.length, isFinal && most > 1];
+  const vote = async (choices: number[]): Promise<void> => {
+    // The poll must still be the anonymous one that the user has seen.
+    const expectEditedSeq = content.anonymous ? editedSeq : undefined;
+    await room.client.vote({ conversation, seq, choices, expectEditedSeq }).catch(room.chat.report);
     await room.timeline.refresh(seq);
     if (chosen.value === choices) chosen.value = undefined;
+  };
+  const choose = (option: number): void => {
+    chosen.value = own.includes(option) ? own.filter((other) => other !== option) : [...own, option].slice(-most);
+    if (!needsButton) void vote(chosen.value);
   };
   return (
     <fieldset class="card" disabled={hasEnded || !seq}>
       <legend dir="auto">{brief(question)}</legend>
       {options.map((option, at) => (
-        <button key={at} type="button" class="option" aria-pressed={own.includes(at)} onClick={() => vote(at)}>
+        <button
+          key={at}
+          type="button"
+          class="option"
+          aria-pressed={own.includes(at)}
+          disabled={isSettled}
+          onClick={() => choose(at)}
+        >
           <bdi>{brief(option)}</bdi> <small>{t.media.body.votes(poll?.votes[at] ?? 0)}</small>
           <span class="share" style={{ width: `${(100 * (poll?.votes[at] ?? 0)) / (voters || 1)}%` }} />
         </button>
@@ -211,6 +224,13 @@ function Poll({ room, event: { seq, poll, sender }, content }: Props<"poll">): V
       <small class="quiet">
         {hasEnded ? t.media.body.ended : most > 1 ? t.media.body.chooseUpTo(most) : t.media.body.chooseOne} ·{" "}
         {t.media.body.voters(voters)}
+        {content.anonymous === true && !isEncrypted && ` · ${t.media.body.anonymous}`}
+        {isFinal && !isEncrypted && ` · ${t.media.body.final}`}
+        {needsButton && !isSettled && own.length > 0 && (
+          <button type="button" class="plain accent" onClick={() => vote(own)}>
+            {t.media.body.vote}
+          </button>
+        )}
         {!hasEnded && (sender === room.chat.user || (!room.partner && room.role >= Role.ADMIN)) && (
           <button
             type="button"

@@ -18,7 +18,7 @@ import { isSame } from "../text/markup.js";
 import { summary } from "../text/words.js";
 import { t } from "../texts/index.js";
 import { Body } from "./Body.js";
-import { Keyboard, KeysToggle, mayBePrivate, StartBar, sendCommand, useKeys } from "./bots/Composing.js";
+import { Keyboard, KeysToggle, MenuButton, mayBePrivate, StartBar, sendCommand, useKeys } from "./bots/Composing.js";
 import { PollDialog } from "./dialogs.js";
 import { Entry } from "./Entry.js";
 import { type Pane, useTimeline } from "./pane.js";
@@ -72,6 +72,7 @@ export function Composer({ pane }: { pane: Pane }): VNode {
           hint={keys?.isOpen ? keys.keyboard.placeholder : ""}
           onSubmit={() => submit(pane, draft)}
         >
+          <MenuButton room={room} />
           {keys && <KeysToggle room={room} keys={keys} />}
           {task?.kind !== "edit" && <QuickButtons pane={pane} isEmpty={!draft.text.value} />}
           {task?.kind !== "edit" && <SendOptions pane={pane} message={later} onScheduled={clear} />}

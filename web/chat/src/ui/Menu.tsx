@@ -1,7 +1,7 @@
 // What can be done with one message.
 
 import { useSignal } from "@preact/signals";
-import { canForward, type Event, forwardedFrom, text, whyUndecryptable } from "@stentor/client";
+import { canForward, contentOf, type Event, forwardedFrom, text, whyUndecryptable } from "@stentor/client";
 import type { VNode } from "preact";
 import { useEffect } from "preact/hooks";
 import { coalesce } from "../model/coalesce.js";
@@ -103,7 +103,7 @@ function Actions({ pane, event, anchor, onClose }: Props & { anchor: Element }):
           )}
         {canEdit && event.content.case === "text" && item(words.edit, () => pane.edit(event))}
         {canEdit && !room.isEncrypted && isEditableCard(event) && next(words.edit, "card")}
-        {event.poll?.voters
+        {event.poll?.voters && !isAnonymous(event)
           ? next(words.whoVoted, "reactors")
           : event.reactions.length > 0 && next(words.whoReacted, "reactors")}
         {event.sender && event.sender !== room.chat.user && next(t.reports.report, "report")}
@@ -159,4 +159,9 @@ function Receipts({ room, seq }: { room: Room; seq: bigint }): VNode {
     return () => clearInterval(timer);
   }, [room, seq, words]);
   return <div>{words}</div>;
+}
+
+function isAnonymous(event: Event): boolean {
+  const content = contentOf(event);
+  return content?.type === "poll" && content.anonymous === true;
 }

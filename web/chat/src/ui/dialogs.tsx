@@ -120,9 +120,8 @@ export function PollDialog({ pane, onClose }: { pane: Pane; onClose: () => void 
       .map((option) => option.trim())
       .filter(Boolean);
     if (options.length < 2 || options.length > 100) throw new Error(t.people.poll.optionCount);
-    pane.send(
-      messageOf({ type: "poll", question: field("question"), options, choices: field("several") ? options.length : 1 }),
-    );
+    const rules = { choices: field("several") ? options.length : 1, anonymous: field("anonymous") ? true : undefined };
+    pane.send(messageOf({ type: "poll", question: field("question"), options, ...rules }));
     pane.scroller.toEnd();
     onClose();
   };
@@ -135,6 +134,7 @@ export function PollDialog({ pane, onClose }: { pane: Pane; onClose: () => void 
           <textarea name="options" rows={4} dir="auto" required />
         </label>
         <Check label={t.people.poll.several} name="several" />
+        {!pane.room.isEncrypted && <Check label={t.people.poll.anonymous} name="anonymous" />}
       </Form>
     </Dialog>
   );

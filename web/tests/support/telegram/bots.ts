@@ -87,12 +87,22 @@ export const LIBRARIES = { "python-telegram-bot": onPython, grammY: onGrammy };
 /** Returns the `result` of a call, or the body of its error with the HTTP `status`. */
 export type Telegram = (method: string, params?: object) => ReturnType<Response["json"]>;
 
+const results: [method: string, result: unknown][] = [];
+
+/** Throws unless aiogram's models accept every result that `telegram` has returned so far. */
+export function checkResults(): void {
+  if (!results.length) return;
+  const python = execFileSync(join(ROOT, "scripts/python.sh"), { encoding: "utf8" }).trim();
+  execFileSync(python, [join(import.meta.dirname, "models.py")], { input: JSON.stringify(results.splice(0)) });
+}
+
 export function telegram(gateway: string, token: string): Telegram {
   return async (method, params = {}) => {
     const json = { headers: { "content-type": "application/json" }, body: JSON.stringify(params) };
     const request = params instanceof FormData ? { body: params } : json;
     const response = await fetch(`${gateway}/bot${token}/${method}`, { method: "POST", ...request });
     const body = await response.json();
+    if (body.ok) results.push([method, body.result]);
     return body.ok ? body.result : { ...body, status: response.status };
   };
 }

@@ -188,6 +188,8 @@ class BotUpdateKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     BOT_UPDATE_KIND_VOTE: _ClassVar[BotUpdateKind]
     BOT_UPDATE_KIND_CARD: _ClassVar[BotUpdateKind]
     BOT_UPDATE_KIND_CHECKOUT: _ClassVar[BotUpdateKind]
+    BOT_UPDATE_KIND_REACTION: _ClassVar[BotUpdateKind]
+    BOT_UPDATE_KIND_APPLICANT: _ClassVar[BotUpdateKind]
 RETRY_UNSPECIFIED: Retry
 RETRY_READ: Retry
 RETRY_IDEMPOTENT: Retry
@@ -293,6 +295,8 @@ BOT_UPDATE_KIND_PARTICIPANT: BotUpdateKind
 BOT_UPDATE_KIND_VOTE: BotUpdateKind
 BOT_UPDATE_KIND_CARD: BotUpdateKind
 BOT_UPDATE_KIND_CHECKOUT: BotUpdateKind
+BOT_UPDATE_KIND_REACTION: BotUpdateKind
+BOT_UPDATE_KIND_APPLICANT: BotUpdateKind
 RETRY_FIELD_NUMBER: _ClassVar[int]
 retry: _descriptor.FieldDescriptor
 FRAME_FIELD_NUMBER: _ClassVar[int]
@@ -4432,7 +4436,7 @@ class GetUpdatesResponse(_message.Message):
     def __init__(self, updates: _Optional[_Iterable[_Union[BotUpdate, _Mapping]]] = ...) -> None: ...
 
 class BotUpdate(_message.Message):
-    __slots__ = ("number", "kind", "conversation", "conversation_kind", "title", "user", "time_ms", "event", "about", "data", "button", "payment", "files", "names")
+    __slots__ = ("number", "kind", "conversation", "conversation_kind", "title", "user", "time_ms", "event", "about", "data", "button", "payment", "files", "names", "language")
     class NamesEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -4454,6 +4458,7 @@ class BotUpdate(_message.Message):
     PAYMENT_FIELD_NUMBER: _ClassVar[int]
     FILES_FIELD_NUMBER: _ClassVar[int]
     NAMES_FIELD_NUMBER: _ClassVar[int]
+    LANGUAGE_FIELD_NUMBER: _ClassVar[int]
     number: int
     kind: BotUpdateKind
     conversation: str
@@ -4468,7 +4473,8 @@ class BotUpdate(_message.Message):
     payment: Payment
     files: _containers.RepeatedCompositeFieldContainer[File]
     names: _containers.ScalarMap[str, str]
-    def __init__(self, number: _Optional[int] = ..., kind: _Optional[_Union[BotUpdateKind, str]] = ..., conversation: _Optional[str] = ..., conversation_kind: _Optional[_Union[_event_pb2.ConversationKind, str]] = ..., title: _Optional[str] = ..., user: _Optional[str] = ..., time_ms: _Optional[int] = ..., event: _Optional[_Union[_event_pb2.Event, _Mapping]] = ..., about: _Optional[_Union[_event_pb2.Event, _Mapping]] = ..., data: _Optional[str] = ..., button: _Optional[str] = ..., payment: _Optional[_Union[Payment, _Mapping]] = ..., files: _Optional[_Iterable[_Union[File, _Mapping]]] = ..., names: _Optional[_Mapping[str, str]] = ...) -> None: ...
+    language: str
+    def __init__(self, number: _Optional[int] = ..., kind: _Optional[_Union[BotUpdateKind, str]] = ..., conversation: _Optional[str] = ..., conversation_kind: _Optional[_Union[_event_pb2.ConversationKind, str]] = ..., title: _Optional[str] = ..., user: _Optional[str] = ..., time_ms: _Optional[int] = ..., event: _Optional[_Union[_event_pb2.Event, _Mapping]] = ..., about: _Optional[_Union[_event_pb2.Event, _Mapping]] = ..., data: _Optional[str] = ..., button: _Optional[str] = ..., payment: _Optional[_Union[Payment, _Mapping]] = ..., files: _Optional[_Iterable[_Union[File, _Mapping]]] = ..., names: _Optional[_Mapping[str, str]] = ..., language: _Optional[str] = ...) -> None: ...
 
 class SetCommandsRequest(_message.Message):
     __slots__ = ("commands",)
@@ -4481,18 +4487,22 @@ class SetCommandsResponse(_message.Message):
     def __init__(self) -> None: ...
 
 class SetBotWebhookRequest(_message.Message):
-    __slots__ = ("url", "telegram", "secret", "allowed_updates", "keep_url")
+    __slots__ = ("url", "telegram", "secret", "allowed_updates", "keep_url", "max_connections", "certificate_sha256")
     URL_FIELD_NUMBER: _ClassVar[int]
     TELEGRAM_FIELD_NUMBER: _ClassVar[int]
     SECRET_FIELD_NUMBER: _ClassVar[int]
     ALLOWED_UPDATES_FIELD_NUMBER: _ClassVar[int]
     KEEP_URL_FIELD_NUMBER: _ClassVar[int]
+    MAX_CONNECTIONS_FIELD_NUMBER: _ClassVar[int]
+    CERTIFICATE_SHA256_FIELD_NUMBER: _ClassVar[int]
     url: str
     telegram: bool
     secret: str
     allowed_updates: AllowedUpdates
     keep_url: bool
-    def __init__(self, url: _Optional[str] = ..., telegram: bool = ..., secret: _Optional[str] = ..., allowed_updates: _Optional[_Union[AllowedUpdates, _Mapping]] = ..., keep_url: bool = ...) -> None: ...
+    max_connections: int
+    certificate_sha256: bytes
+    def __init__(self, url: _Optional[str] = ..., telegram: bool = ..., secret: _Optional[str] = ..., allowed_updates: _Optional[_Union[AllowedUpdates, _Mapping]] = ..., keep_url: bool = ..., max_connections: _Optional[int] = ..., certificate_sha256: _Optional[bytes] = ...) -> None: ...
 
 class AllowedUpdates(_message.Message):
     __slots__ = ("types",)
@@ -4583,12 +4593,14 @@ class ResolveNumberRequest(_message.Message):
     def __init__(self, number: _Optional[int] = ...) -> None: ...
 
 class ResolveNumberResponse(_message.Message):
-    __slots__ = ("conversation", "user")
+    __slots__ = ("conversation", "user", "applied_ms")
     CONVERSATION_FIELD_NUMBER: _ClassVar[int]
     USER_FIELD_NUMBER: _ClassVar[int]
+    APPLIED_MS_FIELD_NUMBER: _ClassVar[int]
     conversation: str
     user: str
-    def __init__(self, conversation: _Optional[str] = ..., user: _Optional[str] = ...) -> None: ...
+    applied_ms: int
+    def __init__(self, conversation: _Optional[str] = ..., user: _Optional[str] = ..., applied_ms: _Optional[int] = ...) -> None: ...
 
 class GetCardsRequest(_message.Message):
     __slots__ = ("conversation", "seqs", "attendees_after")

@@ -24,7 +24,7 @@ PRESENCE_STATE_BUSY: PresenceState
 PRESENCE_STATE_OFFLINE: PresenceState
 
 class Hello(_message.Message):
-    __slots__ = ("min_version", "max_version", "token", "session_nonce", "agent", "max_frame_bytes", "with_deleted", "device", "with_erasures", "with_read_positions", "device_kind")
+    __slots__ = ("min_version", "max_version", "token", "session_nonce", "agent", "max_frame_bytes", "with_deleted", "device", "with_erasures", "with_read_positions", "device_kind", "with_large_headers")
     MIN_VERSION_FIELD_NUMBER: _ClassVar[int]
     MAX_VERSION_FIELD_NUMBER: _ClassVar[int]
     TOKEN_FIELD_NUMBER: _ClassVar[int]
@@ -36,6 +36,7 @@ class Hello(_message.Message):
     WITH_ERASURES_FIELD_NUMBER: _ClassVar[int]
     WITH_READ_POSITIONS_FIELD_NUMBER: _ClassVar[int]
     DEVICE_KIND_FIELD_NUMBER: _ClassVar[int]
+    WITH_LARGE_HEADERS_FIELD_NUMBER: _ClassVar[int]
     min_version: int
     max_version: int
     token: str
@@ -47,7 +48,8 @@ class Hello(_message.Message):
     with_erasures: bool
     with_read_positions: bool
     device_kind: str
-    def __init__(self, min_version: _Optional[int] = ..., max_version: _Optional[int] = ..., token: _Optional[str] = ..., session_nonce: _Optional[bytes] = ..., agent: _Optional[str] = ..., max_frame_bytes: _Optional[int] = ..., with_deleted: bool = ..., device: _Optional[str] = ..., with_erasures: bool = ..., with_read_positions: bool = ..., device_kind: _Optional[str] = ...) -> None: ...
+    with_large_headers: bool
+    def __init__(self, min_version: _Optional[int] = ..., max_version: _Optional[int] = ..., token: _Optional[str] = ..., session_nonce: _Optional[bytes] = ..., agent: _Optional[str] = ..., max_frame_bytes: _Optional[int] = ..., with_deleted: bool = ..., device: _Optional[str] = ..., with_erasures: bool = ..., with_read_positions: bool = ..., device_kind: _Optional[str] = ..., with_large_headers: bool = ...) -> None: ...
 
 class Cursor(_message.Message):
     __slots__ = ("conversation", "seq")
@@ -474,7 +476,7 @@ class ReactRequest(_message.Message):
     def __init__(self, conversation: _Optional[str] = ..., seq: _Optional[int] = ..., reaction: _Optional[str] = ..., remove: bool = ..., client_id: _Optional[str] = ..., user: _Optional[str] = ...) -> None: ...
 
 class EditRequest(_message.Message):
-    __slots__ = ("conversation", "seq", "content_type", "text", "body", "client_id", "entities", "fields", "expect_epoch")
+    __slots__ = ("conversation", "seq", "content_type", "text", "body", "client_id", "entities", "fields", "expect_epoch", "files")
     class FieldsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -491,6 +493,7 @@ class EditRequest(_message.Message):
     ENTITIES_FIELD_NUMBER: _ClassVar[int]
     FIELDS_FIELD_NUMBER: _ClassVar[int]
     EXPECT_EPOCH_FIELD_NUMBER: _ClassVar[int]
+    FILES_FIELD_NUMBER: _ClassVar[int]
     conversation: str
     seq: int
     content_type: str
@@ -500,7 +503,8 @@ class EditRequest(_message.Message):
     entities: _containers.RepeatedCompositeFieldContainer[_event_pb2.TextEntity]
     fields: _containers.ScalarMap[str, str]
     expect_epoch: int
-    def __init__(self, conversation: _Optional[str] = ..., seq: _Optional[int] = ..., content_type: _Optional[str] = ..., text: _Optional[str] = ..., body: _Optional[bytes] = ..., client_id: _Optional[str] = ..., entities: _Optional[_Iterable[_Union[_event_pb2.TextEntity, _Mapping]]] = ..., fields: _Optional[_Mapping[str, str]] = ..., expect_epoch: _Optional[int] = ...) -> None: ...
+    files: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, conversation: _Optional[str] = ..., seq: _Optional[int] = ..., content_type: _Optional[str] = ..., text: _Optional[str] = ..., body: _Optional[bytes] = ..., client_id: _Optional[str] = ..., entities: _Optional[_Iterable[_Union[_event_pb2.TextEntity, _Mapping]]] = ..., fields: _Optional[_Mapping[str, str]] = ..., expect_epoch: _Optional[int] = ..., files: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class DeleteRequest(_message.Message):
     __slots__ = ("conversation", "seq", "client_id")

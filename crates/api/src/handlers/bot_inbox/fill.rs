@@ -5,10 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::future::{join, join_all};
 use stentor_engine::{
     bot::{audience, numbers, scope},
+    fields::FORWARDED_FROM,
     limits,
 };
 use stentor_proto::{
     Message,
+    ids::UserId,
     internal::{Audience, BotUpdateRow, FeedEventsRead, Integrations, file_query::Purpose},
     reason::Reason,
     v1::{
@@ -194,7 +196,7 @@ impl Handlers {
     async fn add_names(&self, claims: &Claims, updates: &mut [BotUpdate]) -> Result<(), Refusal> {
         let users: BTreeSet<String> =
             updates.iter().flat_map(|update| users_of(update, claims.user.as_str())).collect();
-        let (users, mut names) = (Vec::from_iter(users), BTreeMap::new());
+        let (users, mut profiles) = (Vec::from_iter(users), BTreeMap::new());
         for users in users.chunks(MOST_USERS) {
             let found = Box::pin(self.profiles(
                 claims,
@@ -202,11 +204,14 @@ impl Handlers {
                 usize::MAX,
             ))
             .await?;
-            names.extend(found.profiles.into_iter().filter_map(|it| Some((it.user, it.profile?.name?))));
+            profiles.extend(found.profiles.into_iter().filter_map(|it| Some((it.user, it.profile?))));
         }
         for update in updates {
             let named = users_of(update, claims.user.as_str()).into_iter();
-            update.names = named.filter_map(|user| names.get(&user).cloned().map(|name| (user, name))).collect();
+            update.names =
+                named.filter_map(|user| profiles.get(&user)?.name.clone().map(|name| (user, name))).collect();
+            let language = profiles.get(&update.user).and_then(|profile| profile.fields.get("language"));
+            update.language = language.cloned().unwrap_or_default();
         }
         Ok(())
     }
@@ -223,7 +228,8 @@ fn events_of(
     let event = if row.seq == 0 { None } else { Some(events.sent.get(&row.seq)?) };
     if let Some(event) = event {
         let is_bot = |user: &str| scope::find(settings, user).is_some();
-        audience::update(bot, (row.conversation.as_str(), kind), event, answers_bot(event), is_bot)?;
+        let allowed = scope::allowed_updates(settings, &bot.user);
+        audience::update((bot, allowed), (row.conversation.as_str(), kind), event, answers_bot(event), is_bot)?;
     }
     // A payment counts also if its invoice is deleted.
     let is_payment = event.is_some() && !row.payment.is_empty();
@@ -236,7 +242,10 @@ fn events_of(
 /// The users that an update names.
 fn users_of(update: &BotUpdate, bot: &str) -> Vec<String> {
     let events = [&update.event, &update.about].into_iter().flatten();
-    let named = events.flat_map(|event| [event.sender.as_str(), event.subject.as_str()]);
+    let named = events.flat_map(|event| {
+        let author = event.fields.get(FORWARDED_FROM).filter(|user| UserId::check(user.as_bytes()).is_ok());
+        [event.sender.as_str(), event.subject.as_str(), author.map_or("", String::as_str)]
+    });
     let all = named.chain([update.user.as_str()]).chain(numbers::other_user(&update.conversation, bot));
     all.filter(|user| !user.is_empty()).map(str::to_owned).collect()
 }

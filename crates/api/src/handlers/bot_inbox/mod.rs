@@ -259,11 +259,11 @@ impl Handlers {
         request: ResolveNumberRequest,
     ) -> Result<ResolveNumberResponse, Refusal> {
         if request.number == self.bot_of(claims)?.number as i64 {
-            return Ok(ResolveNumberResponse { conversation: String::new(), user: claims.user.to_string() });
+            return Ok(ResolveNumberResponse { user: claims.user.to_string(), ..Default::default() });
         }
-        let BotNumberRow { conversation, user, .. } = self.number_row(claims, request.number).await?;
+        let BotNumberRow { conversation, user, applied_ms, .. } = self.number_row(claims, request.number).await?;
         let direct = UserId::new(&user).map(|other| ConversationId::direct(&claims.user, &other).to_string());
-        Ok(ResolveNumberResponse { conversation: direct.unwrap_or(conversation), user })
+        Ok(ResolveNumberResponse { conversation: direct.unwrap_or(conversation), user, applied_ms })
     }
 
     async fn number_row(&self, bot: &Claims, number: i64) -> Result<BotNumberRow, Refusal> {

@@ -16,8 +16,12 @@ use crate::{
 
 /// The pause of all retries after one has failed, in ms. It spares a receiver that is down.
 const PAUSE_MS: u64 = 100;
-/// A bot has one request in flight. So an update that hangs a healthy receiver waits this many times as long as it took.
+/// A bot has few requests in flight. So an update that hangs a healthy receiver waits this many times as long as it took.
 const HANG_FACTOR: u64 = 10;
+/// A retry that is overdue by this time, in ms, competes with first attempts by its number.
+const STARVED_MS: u64 = 10_000;
+/// Stands for the overtaken updates in `running`. No conversation has this id.
+pub(super) const OVERTAKEN: &str = "";
 
 #[derive(Debug)]
 struct Waiting {
@@ -38,9 +42,17 @@ struct Queue {
     backoff: Backoff,
 }
 
+impl Queue {
+    fn place_of(&self, update: &BotUpdate) -> Option<usize> {
+        self.updates.iter().position(|it| it.number == update.number)
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Retries {
     pub(super) health: Health,
+    /// The conversations with a request in flight, if a bot has several.
+    pub(super) running: BTreeSet<String>,
     /// Those in `queues` and in `overtaken`.
     numbers: BTreeSet<u64>,
     queues: BTreeMap<String, Queue>,
@@ -64,15 +76,31 @@ impl Retries {
     }
 
     /// The time and the number of the next retry.
-    pub(super) fn earliest(&self) -> Option<(u64, u64)> {
-        let queued = self.queues.values().map(|queue| (queue.due_ms, queue.updates[queue.at].number));
-        let (due_ms, number) = queued.chain(self.overtaken.front().map(|&it| (self.overtaken_due_ms, it))).min()?;
+    pub(super) fn earliest(&self, now_ms: u64) -> Option<(u64, u64)> {
+        let idle = self.queues.iter().filter(|(conversation, _)| !self.running.contains(*conversation));
+        let queued = idle.map(|(_, queue)| (queue.due_ms, queue.updates[queue.at].number));
+        let overtaken = self.overtaken.front().filter(|_| !self.running.contains(OVERTAKEN));
+        // Queues that have never failed are due at 0, and can keep all connections busy.
+        let is_starved = |due_ms: u64| !self.running.is_empty() && due_ms + STARVED_MS <= now_ms;
+        let all = queued.chain(overtaken.map(|&it| (self.overtaken_due_ms, it)));
+        let (due_ms, number) =
+            all.min_by_key(|&(due_ms, number)| (if is_starved(due_ms) { 0 } else { due_ms }, number))?;
         Some((due_ms.max(self.paused_until_ms), number))
     }
 
     pub(super) fn is_due(&self, now_ms: u64, update: &BotUpdate) -> bool {
         let queue = self.queues.get(&update.conversation);
         queue.is_some_and(|queue| queue.due_ms <= now_ms && queue.updates[queue.at].number == update.number)
+    }
+
+    pub(super) fn is_next_overtaken(&self, update: &BotUpdate) -> bool {
+        self.overtaken.front() == Some(&update.number)
+    }
+
+    /// Whether the update is queued, and has never failed.
+    pub(super) fn is_untried(&self, update: &BotUpdate) -> bool {
+        let queue = self.queues.get(&update.conversation);
+        queue.and_then(|queue| Some(queue.updates[queue.place_of(update)?].seen_health.is_none())).unwrap_or(false)
     }
 
     pub(super) fn push(&mut self, update: &BotUpdate) {
@@ -103,24 +131,28 @@ impl Retries {
 
     pub(super) fn delivered(&mut self, update: &BotUpdate) {
         self.numbers.remove(&update.number);
-        if self.overtaken.front() == Some(&update.number) {
+        if self.is_next_overtaken(update) {
             self.overtaken.pop_front();
-        } else if let Some(queue) = self.queues.get_mut(&update.conversation) {
-            let at = queue.at;
+        } else if let Some(queue) = self.queues.get_mut(&update.conversation)
+            && let Some(at) = queue.place_of(update)
+        {
             queue.updates.remove(at);
+            queue.due_ms = 0;
             self.overtake(&update.conversation, at);
         }
     }
 
     pub(super) fn failed(&mut self, (began_ms, now_ms): (u64, u64), update: &BotUpdate, cause: Cause) {
         let hang_wait_ms = now_ms.saturating_sub(began_ms) * HANG_FACTOR;
-        if self.overtaken.front() == Some(&update.number) {
+        if self.is_next_overtaken(update) {
             self.overtaken.rotate_left(1);
             self.overtaken_due_ms = now_ms + hang_wait_ms.max(MAX_WAIT_MS);
             return;
         }
         let Some(queue) = self.queues.get_mut(&update.conversation) else { return };
-        let tried = &mut queue.updates[queue.at];
+        let Some(at) = queue.place_of(update) else { return };
+        queue.at = at;
+        let tried = &mut queue.updates[at];
         let is_retry = tried.seen_health.is_some();
         let trend = self.health.trend(&mut tried.seen_health);
         tried.score = cause.score(tried.score, trend);

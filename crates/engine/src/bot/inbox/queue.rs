@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use stentor_proto::{
     internal::{BotInboxRow, BotKey, BotNames, BotNumberRow, BotRequest, BotStay, BotUpdateRow},
     reason::Reason,
+    v1::BotUpdateKind,
 };
 
 use super::{CAPACITY, head_key, key_hash, number_key, numbered, pending_count, remove_range, update_key};
@@ -16,6 +17,7 @@ use crate::{
     key::Entity,
     operation::Stop,
     rows::Rows,
+    rules::LEVEL_6,
     state,
 };
 
@@ -89,7 +91,7 @@ pub(super) fn events<R: Rows>(
 ) -> Result<Outcome, Stop> {
     let (mut names, before) = (Names::read(txn, bot, updates.iter().map(named))?, head.clone());
     for update in updates {
-        let has_number = update.user.is_empty() || names.user(&update.user).is_some();
+        let (has_number, last) = (update.user.is_empty() || names.user(&update.user).is_some(), head.last);
         match names.conversation(&update.conversation) {
             #[cfg(feature = "planted")]
             Some(row)
@@ -104,6 +106,13 @@ pub(super) fn events<R: Rows>(
                 push(txn, (&names.entity, bot), &mut head, update);
             }
             _ => head.dropped += 1,
+        }
+        if head.last > last
+            && update.kind() == BotUpdateKind::Applicant
+            && txn.ctx.level >= LEVEL_6
+            && let Some(row) = names.user(&update.user)
+        {
+            row.applied_ms = txn.ctx.shown().0;
         }
     }
     if head != before {

@@ -106,7 +106,8 @@ impl Attaching {
         let count = self.taken.iter().map(|(_, rows)| rows.len() as u32).sum();
         set_uploads(txn, entity, user, self.uploads.saturating_sub(count));
         for (seq, rows) in self.taken {
-            txn.rows.put(entity.attached(seq), AttachedRow { files: attachments(&rows), deleted: false }.into());
+            txn.rows
+                .put(entity.attached(seq), AttachedRow { files: attachments(&rows), ..AttachedRow::default() }.into());
             for mut row in rows {
                 let file = row.file.get_or_insert_default();
                 file.seq = seq.0;

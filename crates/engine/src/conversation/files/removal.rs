@@ -68,7 +68,8 @@ impl Removal {
                 txn.rows.put(key, AttachedRow { deleted: true, ..row }.into());
             } else {
                 // The store sees these removals, and takes the rows out of its files.
-                row.files.iter().for_each(|file| txn.rows.remove(&entity.file(&file.id)));
+                let ids = row.files.iter().map(|file| &file.id).chain(&row.replaced);
+                ids.for_each(|id| txn.rows.remove(&entity.file(id)));
                 txn.rows.remove(&key);
             }
         }

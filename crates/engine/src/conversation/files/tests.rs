@@ -4,8 +4,8 @@
 use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, Seq},
     internal::{
-        Actor, CompleteFile, Create, CreateFile, Due, ExpireUpload, Relate, RemoveUpload, Restrict, RunItem, Schedule,
-        SendRun, command::Op,
+        Actor, CompleteFile, Create, CreateFile, Due, ExpireUpload, Hold, Relate, RemoveUpload, Restrict, RunItem,
+        Schedule, SendRun, command::Op,
     },
     record,
     v1::{ConversationKind, EntityKind, EventHeader, Relation, Restriction, TextEntity},
@@ -288,6 +288,44 @@ fn only_a_message_with_files_can_lose_its_text_by_an_edit() {
     assert_eq!(group.file(1).map(|file| file.seq), Some(3));
 }
 
+#[test]
+fn an_edit_replaces_files_and_the_message_keeps_so_many() {
+    let mut group = Group::new();
+    (1..=105).for_each(|no| group.upload("ann", no));
+    group.upload("bob", 200);
+    group.send("ann", item(&[1])).unwrap();
+    let about = |relation: Relation, files: &[u32]| {
+        let (relation, author, files) = (relation.into(), "ann".into(), item(files).files);
+        Op::Relate(Relate {
+            actor: actor("ann"),
+            seq: 3,
+            relation,
+            author,
+            files,
+            has_files: true,
+            ..Relate::default()
+        })
+    };
+    let hold = |release| Op::Hold(Hold { actor: Some(Actor { admin: true, ..actor("eve").unwrap() }), release });
+    let stored =
+        |group: &Group| (1..=105).filter(|&no| group.file(no).is_some_and(|it| it.seq == 3)).collect::<Vec<_>>();
+    for taken in [1, 200] {
+        assert_eq!(group.apply(about(Relation::Edit, &[taken])), Err(Reason::UnknownFile));
+    }
+    assert_eq!((group.apply(about(Relation::Edit, &[])), group.header(4).files), (Ok(4), Vec::new()));
+    assert_eq!([&[2][..], &[]].map(|files| group.apply(about(Relation::Edit, files))), [Ok(5), Ok(6)]);
+    assert_eq!((stored(&group), group.header(6).files), (vec![1, 2], vec![attachment(&photo(2))]));
+
+    group.apply(hold(false)).unwrap();
+    (3..=104).for_each(|no| assert!(group.apply(about(Relation::Edit, &[no])).is_ok()));
+    assert_eq!(stored(&group).len(), 104);
+    group.apply(hold(true)).unwrap();
+    group.apply(about(Relation::Edit, &[105])).unwrap();
+    assert_eq!(stored(&group), (1..=100).chain([105]).collect::<Vec<_>>());
+    group.apply(about(Relation::Deleted, &[])).unwrap();
+    assert_eq!(stored(&group), [0; 0]);
+}
+
 /// Released clients reject a larger header.
 #[test]
 fn the_largest_header_with_files_fits_a_record() {
@@ -308,7 +346,7 @@ fn the_largest_header_with_files_fits_a_record() {
     group.send("ann", command::checked_item(full, 200)).unwrap();
     // The longest ids of a user, a device and a client, and the numbers.
     let rest = 128 + 64 + 64 + 128;
-    assert!(group.record(3).len() - record::PREFIX_BYTES - 200 + rest <= record::MAX_HEADER_BYTES);
+    assert!(group.record(3).len() - record::PREFIX_BYTES - 200 + rest <= record::SMALL_HEADER_BYTES);
 }
 
 #[test]

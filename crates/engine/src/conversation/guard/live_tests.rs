@@ -36,7 +36,8 @@ impl Club {
             Relation::Edit => about.body = "y".into(),
             Relation::ReactionAdded | Relation::ReactionRemoved => about.reaction = "+".into(),
             Relation::Voted => {
-                (about.choices, about.poll) = (vec![0], Some(PollRules { options: 2, choices: 1, ends_ms: 0 }))
+                (about.choices, about.poll) =
+                    (vec![0], Some(PollRules { options: 2, choices: 1, ..PollRules::default() }))
             }
             _ => {}
         }

@@ -1,7 +1,6 @@
 //! Replaces the content of the author's own message. The original event is kept.
 
 use stentor_proto::{
-    Message,
     internal::{Relate, RelatedRow},
     reason::Reason,
     v1::Refusal,
@@ -9,7 +8,7 @@ use stentor_proto::{
 
 use super::{Also, By, Kind};
 use crate::{
-    conversation::{encryption, send::check_content},
+    conversation::{encryption, files, send::check_content},
     fields,
     rights::Denied,
     rules::Rules,
@@ -22,9 +21,10 @@ pub(super) struct Edit;
 
 impl Kind for Edit {
     fn check(&self, relate: &Relate, rules: &Rules) -> Result<(), Refusal> {
-        check_content(&relate.content_type, (relate.body.len(), relate.has_files), rules)?;
+        check_content(&relate.content_type, (relate.body.len(), relate.has_files || !relate.files.is_empty()), rules)?;
         encryption::check_entities(&relate.content_type, &relate.entities, &relate.body)?;
-        fields::check(&relate.fields, &relate.entities)
+        files::check_ids(&relate.files)?;
+        fields::check_within(&relate.fields, &relate.entities, rules.bytes_with_buttons)
     }
 
     fn may(&self, relate: &Relate, by: &By) -> Result<(), Denied> {
@@ -32,9 +32,8 @@ impl Kind for Edit {
     }
 
     fn count(&self, row: &mut RelatedRow, relate: &Relate, seq: u64) -> Result<Option<Also>, Reason> {
-        // Each entity has a tag and a length before it.
-        let entity_bytes: usize = relate.entities.iter().map(|entity| entity.encoded_len() + 4).sum();
-        let bytes = relate.body.len() + entity_bytes + fields::header_bytes(&relate.fields);
+        let bytes =
+            relate.body.len() + fields::entity_header_bytes(&relate.entities) + fields::header_bytes(&relate.fields);
         (row.edited_seq, row.edited_bytes) = (seq, bytes as u32);
         row.edits.push(seq);
         if let Some((card, rules)) = row.card.as_deref_mut().zip(relate.card.as_deref()) {

@@ -15,15 +15,15 @@ use bytes::Bytes;
 use stentor_proto::{
     Message,
     ids::{AppId, ApplyLevel, ConversationId, Seq, StampMs, Version},
-    internal::{Actor, Command, ConversationRow, GapsRow, ParticipantRow, PollRules, Relate, RelatedRow, command::Op},
+    internal::{Actor, Command, ConversationRow, GapsRow, ParticipantRow, Relate, RelatedRow, command::Op},
     reason::Reason,
-    v1::{EventHeader, Permission, Refusal, Relation},
+    v1::{Attachment, EventHeader, Permission, Refusal, Relation},
 };
 
 use self::beside::{Also, Beside};
 use super::{
     accepted, client_id, encryption, erase, extras,
-    files::removal::Removal,
+    files::{removal::Removal, replace::Replacement},
     guard::rights_of,
     live::{self, Budget},
     load,
@@ -44,7 +44,7 @@ use crate::{
     operation::{Operation, Scope, Stop, check_actor, check_client_key},
     rights::{Denied, Rights},
     rows::Rows,
-    rules::{LEVEL_5, Rules},
+    rules::{LEVEL_5, LEVEL_6, Rules},
     state,
 };
 
@@ -111,7 +111,10 @@ impl Operation for Relate {
         let is_bare = encryption::has_bare_entities(&self.content_type, &self.entities);
         let is_ciphertext = is_bare || self.expect_epoch.is_some();
         let is_card = self.card.is_some() || self.relation() == Relation::Card;
-        if has_version || has_extras || is_card || is_ciphertext || !self.user.is_empty() {
+        let has_vote_rules = self.poll.is_some_and(|poll| poll.anonymous || poll.is_final);
+        if !self.files.is_empty() || has_vote_rules && self.relation() == Relation::Voted {
+            LEVEL_6
+        } else if has_version || has_extras || is_card || is_ciphertext || !self.user.is_empty() {
             LEVEL_5
         } else {
             Self::SINCE
@@ -121,7 +124,9 @@ impl Operation for Relate {
     fn check(&self, _: &Command, rules: &Rules) -> Result<(), Refusal> {
         check_actor(self.actor.as_ref())?;
         check_client_key(self.client_key.as_ref())?;
-        if self.relation() != Relation::Edit && !(self.entities.is_empty() && self.fields.is_empty()) {
+        if self.relation() != Relation::Edit
+            && !(self.entities.is_empty() && self.fields.is_empty() && self.files.is_empty())
+        {
             return Err(Reason::Malformed.into());
         }
         moderate::check(self)?;
@@ -170,6 +175,7 @@ impl Operation for Relate {
         card::check_state(txn, &entity, self, &related)?;
         let remind_ms = reminder::due_ms(&related);
         let mentioned = Mentioned::of_edit(txn, &entity, self)?;
+        let replacement = Replacement::read(txn, &entity, &head, (actor, self))?;
         let also = kind.count(&mut related, self, head.next_seq)?.filter(|_| !is_erased);
         let seq = Seq(if also.is_some() { head.next_seq } else { 0 });
         let beside = also.map(|also| Beside::read(txn, &entity, also, self.seq)).transpose()?;
@@ -190,7 +196,8 @@ impl Operation for Relate {
             reminder::plan(card, rules, by.now.0);
         }
         reminder::move_timer(txn, &entity, self.seq, (remind_ms, reminder::due_ms(&related)));
-        write(self, txn, &entity, &head, (related, beside))?;
+        let attachments = replacement.write(txn, &entity, actor, Seq(self.seq))?;
+        write(self, txn, &entity, &head, (related, beside, attachments))?;
         if mentioned.write(txn, &entity) {
             state::change::<ConversationRow>(txn.rows, &entity.head())?.mentions = true;
         }
@@ -272,7 +279,7 @@ fn write<R: Rows>(
     txn: &mut Txn<'_, R>,
     entity: &Entity,
     head: &ConversationRow,
-    (related, beside): (RelatedRow, Beside),
+    (related, beside, files): (RelatedRow, Beside, Vec<Attachment>),
 ) -> Result<(), ApplyError> {
     let actor = relate.actor.clone().unwrap_or_default();
     let header = EventHeader {
@@ -285,6 +292,8 @@ fn write<R: Rows>(
         choices: relate.choices.clone(),
         entities: relate.entities.clone(),
         fields: relate.fields.clone(),
+        files,
+        confidential: related.anonymous && relate.relation() == Relation::Voted,
         ..next_header(txn, head, &actor)
     };
     let record_bytes = txn.append(entity, &header, (&relate.body, txn.command.body_crc));
@@ -334,7 +343,7 @@ pub fn recount(related: &mut RelatedRow, event: &EventHeader, body: &Bytes) {
         entities: event.entities.clone(),
         fields: event.fields.clone(),
         body: body.clone(),
-        poll: Some(PollRules { options: poll::OPTIONS, choices: poll::OPTIONS, ends_ms: 0 }),
+        poll: Some(poll::rules_of(event)),
         ..Relate::default()
     };
     // It was within all bounds.

@@ -6,7 +6,7 @@ use stentor_proto::{
     ids::ApplyLevel,
     internal::{PollRules, Relate, RelatedRow, VoteRow},
     reason::Reason,
-    v1::{Permission, Refusal, Relation, Role},
+    v1::{EventHeader, Permission, Refusal, Relation, Role},
 };
 
 use super::{Also, By, Kind};
@@ -41,6 +41,18 @@ pub(super) fn check_version(relate: &Relate, row: &RelatedRow, level: ApplyLevel
     }
 }
 
+/// The rules for a vote that was accepted before, under the poll's own.
+pub fn rules_of(vote: &EventHeader) -> PollRules {
+    PollRules { options: OPTIONS, choices: OPTIONS, anonymous: vote.confidential, ..PollRules::default() }
+}
+
+/// Keeps an erased user's votes under a name that no user can have. The change of the totals would otherwise show them.
+pub(in crate::conversation) fn unname(row: &mut RelatedRow, user: &[u8]) {
+    let unnamed = row.votes.iter().flat_map(|votes| &votes.users).filter(|voter| voter.starts_with(b"/")).count();
+    let own = row.votes.iter_mut().flat_map(|votes| &mut votes.users).filter(|voter| *voter == user);
+    own.for_each(|voter| *voter = format!("/{unnamed}").into());
+}
+
 impl Kind for Vote {
     fn check(&self, relate: &Relate, _: &Rules) -> Result<(), Refusal> {
         let twice = relate.choices.windows(2).find(|pair| pair[0] >= pair[1]).map(|pair| &pair[1]);
@@ -54,13 +66,17 @@ impl Kind for Vote {
     }
 
     fn may(&self, relate: &Relate, by: &By) -> Result<(), Denied> {
-        let ends_ms = relate.poll.as_ref().map_or(0, |poll| poll.ends_ms);
+        let PollRules { ends_ms, anonymous, .. } = relate.poll.unwrap_or_default();
+        // The totals before and after would show the vote.
+        if anonymous && !by.admin && super::moderate::other_user(relate).is_some() {
+            return Err(Reason::PermissionDenied.into());
+        }
         if ends_ms == 0 || by.now.0 < ends_ms { Ok(()) } else { Err(Reason::PollEnded.into()) }
     }
 
     /// What the poll allows counts here and not in `check`: a repeat has its first answer, though nobody can read it any more.
     fn count(&self, row: &mut RelatedRow, relate: &Relate, seq: u64) -> Result<Option<Also>, Reason> {
-        let PollRules { options, choices, .. } = relate.poll.ok_or(Reason::BadKind)?;
+        let PollRules { options, choices, anonymous, is_final, .. } = relate.poll.ok_or(Reason::BadKind)?;
         let is_there = relate.choices.last().is_none_or(|&choice| choice < options);
         if !is_there || relate.choices.len() > choices.max(1) as usize {
             return Err(Reason::BadVote);
@@ -76,6 +92,12 @@ impl Kind for Vote {
         if !is_new && row.votes.iter().enumerate().all(is_as_before) {
             return Ok(None);
         }
+        let has_voted = || row.votes.iter().flat_map(|votes| &votes.users).any(|voter| voter == user);
+        if is_final && super::moderate::other_user(relate).is_none() && has_voted() {
+            return Err(Reason::BadVote);
+        }
+        // A node of an earlier release does not know the rule.
+        row.anonymous |= anonymous;
         row.votes.iter_mut().for_each(|votes| votes.users.retain(|voter| voter != user));
         for &choice in &relate.choices {
             let place = choice as usize;

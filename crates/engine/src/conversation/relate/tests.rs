@@ -258,7 +258,7 @@ fn pins_stand_in_their_order_and_are_so_many() {
 #[test]
 fn a_vote_takes_the_place_of_the_one_before_until_the_poll_ends() {
     let mut tea = Tea::new();
-    let rules = PollRules { options: 3, choices: 2, ends_ms: 9 };
+    let rules = PollRules { options: 3, choices: 2, ends_ms: 9, ..PollRules::default() };
     let poll = Some(rules);
     let vote =
         |user: &str, choices: &[u32]| Relate { choices: choices.to_vec(), poll, ..about(user, 3, Relation::Voted) };
@@ -294,7 +294,7 @@ fn a_vote_takes_the_place_of_the_one_before_until_the_poll_ends() {
 fn a_repeated_vote_has_its_first_answer_though_the_poll_is_deleted() {
     let mut tea = Tea::new();
     let client_key = Some(ClientKey { client_id: "vote".into(), first_try_ms: 0 });
-    let poll = Some(PollRules { options: 2, choices: 1, ends_ms: 0 });
+    let poll = Some(PollRules { options: 2, choices: 1, ..PollRules::default() });
     let vote = Relate { choices: vec![1], poll, client_key, ..about("bob", 3, Relation::Voted) };
     assert_eq!(took(&tea.relate(vote.clone())), Some(4));
     tea.of("ann", 3, Relation::Deleted);
@@ -326,4 +326,27 @@ fn no_level_before_knows_them() {
     let mut tea = Tea::new();
     let told = tea.apply(ApplyLevel(3), &relate(&app(), &tea_id(), reacts("ann", 3, "👍", false)));
     assert_eq!((told.outcomes, told.effects), (vec![Outcome::refused(Reason::Malformed)], vec![]));
+}
+
+#[test]
+fn nobody_removes_an_anonymous_vote_or_changes_a_final_one() {
+    let mut tea = Tea::new();
+    let poll = Some(PollRules { options: 2, anonymous: true, is_final: true, ..PollRules::default() });
+    let vote =
+        |user: &str, choices: &[u32]| Relate { choices: choices.to_vec(), poll, ..about(user, 3, Relation::Voted) };
+    let early = tea.apply(LEVEL_5, &relate(&app(), &tea_id(), vote("bob", &[1])));
+    assert_eq!(early.outcomes, [Outcome::refused(Reason::Malformed)]);
+    assert!(took(&tea.relate(vote("bob", &[1]))).is_some() && tea.related(3).anonymous);
+    assert_eq!(tea.relate(vote("bob", &[1])), Outcome::Done);
+    for choices in [&[0][..], &[]] {
+        assert_eq!(tea.relate(vote("bob", choices)), Outcome::refused(Reason::BadVote));
+    }
+    let removal = Relate { user: "bob".into(), ..vote("ann", &[]) };
+    assert_eq!(tea.relate(removal), Outcome::refused(Reason::PermissionDenied));
+
+    let of_earlier_release = Some(PollRules { options: 2, ..PollRules::default() });
+    tea.relate(Relate { poll: of_earlier_release, ..vote("ann", &[1]) });
+    let mut row = tea.related(3);
+    ["ann", "bob"].iter().for_each(|erased| poll::unname(&mut row, erased.as_bytes()));
+    assert!(row.anonymous && row.votes[1].users == ["/1", "/0"], "{row:?}");
 }

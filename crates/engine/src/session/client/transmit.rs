@@ -36,6 +36,7 @@ impl<S, R> DeviceSession<S, R> {
             with_deleted: true,
             device: self.config.device.clone(),
             with_erasures: true,
+            with_large_headers: true,
             with_read_positions: self.config.with_read_positions,
             device_kind: self.config.device_kind.clone(),
         };

@@ -19,7 +19,7 @@ use hyper_util::{
     },
     rt::TokioIo,
 };
-use rustls::{ClientConfig, RootCertStore};
+use rustls::{ClientConfig, RootCertStore, client::Resumption};
 use rustls_pki_types::ServerName;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
@@ -29,7 +29,7 @@ use tokio::{
 use tokio_rustls::{TlsConnector, client::TlsStream};
 use tower::{Service, service_fn};
 
-use super::{OutboundError, allow::Rules, lookup, proxy::Proxy};
+use super::{OutboundError, allow::Rules, lookup, pinned::Pinned, proxy::Proxy};
 use crate::{
     fetch::{add_authorities, trusting, with_roots},
     tls::TlsError,
@@ -114,19 +114,19 @@ impl Dialer {
         }
     }
 
-    async fn connect(self: Arc<Self>, uri: Uri) -> Result<TokioIo<Stream>, OutboundError> {
+    async fn connect(self: Arc<Self>, uri: Uri, pinned: Option<Arc<Pinned>>) -> Result<TokioIo<Stream>, OutboundError> {
         let proxy = self.proxy.as_ref().and_then(|proxy| proxy.intercept(&uri));
         let stream = match proxy {
             Some(proxy) => self.tunnel(&proxy, &uri).await?,
             None => tcp(&uri, self.resolve(host(&uri), is_https(&uri)).await?).await?,
         };
-        self.secure(stream, &uri, vec![b"h2".to_vec(), b"http/1.1".to_vec()]).await
+        self.secure(stream, &uri, vec![b"h2".to_vec(), b"http/1.1".to_vec()], pinned).await
     }
 
     /// The operator has chosen the proxy, so the address rules do not apply to it.
     async fn connect_to_proxy(self: Arc<Self>, uri: Uri) -> Result<TokioIo<Stream>, OutboundError> {
         let stream = tcp(&uri, self.lookup(host(&uri)).await?).await?;
-        self.secure(stream, &uri, Vec::new()).await
+        self.secure(stream, &uri, Vec::new(), None).await
     }
 
     /// What `CONNECT` may name. A checked address leaves the proxy no second lookup with another result.
@@ -172,12 +172,23 @@ impl Dialer {
     }
 
     /// Adds TLS if the URI asks for it.
-    async fn secure(&self, stream: Stream, uri: &Uri, alpn: Vec<Vec<u8>>) -> Result<TokioIo<Stream>, OutboundError> {
+    async fn secure(
+        &self,
+        stream: Stream,
+        uri: &Uri,
+        alpn: Vec<Vec<u8>>,
+        pinned: Option<Arc<Pinned>>,
+    ) -> Result<TokioIo<Stream>, OutboundError> {
         if !is_https(uri) {
             return Ok(TokioIo::new(stream));
         }
         let mut config = self.tls().map_err(|error| OutboundError::Failed(error.to_string()))?.clone();
         config.alpn_protocols = alpn;
+        if let Some(pinned) = pinned {
+            config.dangerous().set_certificate_verifier(pinned);
+            // All clones share one cache, and a resumed session shows no certificate.
+            config.resumption = Resumption::disabled();
+        }
         let name = ServerName::try_from(host(uri).to_owned()).map_err(|_| OutboundError::BadUrl)?;
         let handshake = Box::pin(TlsConnector::from(Arc::new(config)).connect(name, stream));
         let secured = timeout(CONNECT_TIMEOUT, handshake).await.map_err(|_| OutboundError::Timeout)?;
@@ -220,7 +231,7 @@ fn tcp(uri: &Uri, addresses: Vec<SocketAddr>) -> BoxFuture<'static, Result<Strea
 
 /// A dialer as hyper's client needs it.
 #[derive(Clone)]
-pub(super) struct Connector(pub(super) Arc<Dialer>);
+pub(super) struct Connector(pub(super) Arc<Dialer>, pub(super) Option<Arc<Pinned>>);
 
 impl Service<Uri> for Connector {
     type Response = TokioIo<Stream>;
@@ -232,6 +243,6 @@ impl Service<Uri> for Connector {
     }
 
     fn call(&mut self, uri: Uri) -> Connecting {
-        Box::pin(self.0.clone().connect(uri))
+        Box::pin(self.0.clone().connect(uri, self.1.clone()))
     }
 }

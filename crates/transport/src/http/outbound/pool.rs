@@ -31,6 +31,7 @@ use tokio::{
 use super::{
     OutboundError, Request, Response, Url,
     connect::{Connector, Dialer},
+    pinned::Pinned,
 };
 
 const IDLE_TIMEOUT: Duration = Duration::from_secs(90);
@@ -55,6 +56,7 @@ struct Key {
 
 pub(super) struct Pools {
     pub(super) dialer: Arc<Dialer>,
+    pinned: Option<Arc<Pinned>>,
     by_origin: Mutex<BTreeMap<Key, Arc<Pool>>>,
 }
 
@@ -177,7 +179,11 @@ impl Drop for Checkout {
 
 impl Pools {
     pub(super) fn new(dialer: Arc<Dialer>) -> Arc<Self> {
-        Arc::new(Self { dialer, by_origin: Mutex::default() })
+        Self::pinned(dialer, None)
+    }
+
+    pub(super) fn pinned(dialer: Arc<Dialer>, pinned: Option<Arc<Pinned>>) -> Arc<Self> {
+        Arc::new(Self { dialer, pinned, by_origin: Mutex::default() })
     }
 
     pub(super) async fn send(self: Arc<Self>, url: Url, request: Request) -> Result<Response, OutboundError> {
@@ -253,7 +259,7 @@ impl Pools {
             .pool_idle_timeout(IDLE_TIMEOUT)
             .http2_keep_alive_interval(PING_INTERVAL)
             .http2_keep_alive_timeout(PING_INTERVAL)
-            .build(Connector(self.dialer.clone()));
+            .build(Connector(self.dialer.clone(), self.pinned.clone()));
         let expiry = tokio::spawn(expire(Arc::downgrade(self), key.clone())).abort_handle();
         Arc::new(Pool { client, first_connection: OnceCell::new(), last_answered: Mutex::default(), expiry })
     }

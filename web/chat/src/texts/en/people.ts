@@ -89,6 +89,7 @@ export const people = {
     question: "Question",
     options: "Options, one in each line",
     several: "Allow several answers",
+    anonymous: "Hide who votes",
     optionCount: "A poll has 2 to 100 options.",
   },
 };

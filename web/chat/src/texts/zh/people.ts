@@ -85,6 +85,7 @@ export const people: Catalogue["people"] = {
     question: "问题",
     options: "选项（每行一个）",
     several: "允许多选",
+    anonymous: "匿名投票",
     optionCount: "投票需要 2 到 100 个选项。",
   },
 };

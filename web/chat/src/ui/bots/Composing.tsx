@@ -1,6 +1,6 @@
 // Bots around the composer: the first contact, who reads along, commands and the reply keyboard.
 
-import { type Event, isMessage, type ReplyKeyboard } from "@stentor/client";
+import { type Event, isMessage, menuOf, type ReplyKeyboard } from "@stentor/client";
 import type { VNode } from "preact";
 import { useEffect } from "preact/hooks";
 import type { Draft } from "../../model/draft.js";
@@ -13,6 +13,7 @@ import { type Pane, useTimeline } from "../pane.js";
 import { Icon } from "../parts.js";
 import { AnswerAnnouncer, showAnswer } from "./Answers.js";
 import { AppButton } from "./Buttons.js";
+import { openMiniApp } from "./MiniApp.js";
 
 /** Keeps the open conversation's bots current, and names those that read everything. */
 export function BotNotes({ room }: { room: Room }): VNode {
@@ -35,13 +36,29 @@ export function StartBar({ pane }: { pane: Pane }): VNode | null {
   if (pane.thread || !room.partner || !room.bots.all.length || !timeline.isLoaded) return null;
   if (timeline.hasOlder || timeline.hasNewer || timeline.events.some(isOwn) || room.outcomes.all.value.length)
     return null;
+  const description = room.chat.people.profile(room.partner)?.fields["stentor.description"] ?? "";
   return (
     <div class="bot-start">
-      <span class="quiet">{t.bots.startHint(isolated(room.title))}</span>
+      <span class="quiet">
+        {t.bots.startHint(isolated(room.title))} {description && <bdi>{description}</bdi>}
+      </span>
       <button type="button" class="primary" onClick={() => pane.send({ text: "/start" })}>
         {t.bots.start}
       </button>
     </div>
+  );
+}
+
+/** Opens the mini-app of a bot in its direct conversation. */
+export function MenuButton({ room }: { room: Room }): VNode | null {
+  const bot = room.bots.all.find(({ user }) => user === room.partner)?.user;
+  const menu = bot && menuOf(room.shown.value?.details?.fields, room.chat.people.profile(bot)?.fields);
+  if (!bot || !menu) return null;
+  const open = (): void => openMiniApp({ room, seq: 0n, bot, url: menu.app, title: menu.text });
+  return (
+    <button type="button" class="round" aria-label={menu.text} title={menu.text} aria-haspopup="dialog" onClick={open}>
+      <Icon name="expand" />
+    </button>
   );
 }
 

@@ -116,7 +116,7 @@ fn nothing_plain_is_accepted_from_anybody() {
     ] {
         assert_eq!(chat.send("admin", item.clone()), "ENCRYPTION_REQUIRED", "{item:?}");
     }
-    let poll = Some(PollRules { options: 2, choices: 1, ends_ms: 0 });
+    let poll = Some(PollRules { options: 2, choices: 1, ..PollRules::default() });
     let about = |relation: Relation| Relate {
         actor: actor("ann"),
         author: "ann".into(),
