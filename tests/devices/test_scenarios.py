@@ -31,21 +31,25 @@ def changes(peer, chat, after):
 
 
 def test_killed_gateway(cluster, ann, bob, chat):
-    """sends and events arrive once and in order, also when the gateway is killed and restarted"""
+    """sends and events arrive once and in order, also when the gateway is killed"""
+    # A device learns of other gateways when it connects, and a gateway that has just restarted may know none yet.
+    until(lambda: len(cluster.post("", "Gateways/Locate", {}, "gateway-2")["gateways"]) == 2, what="both gateways")
     ann.open("gateway-2")
     texts = numbered("ann", 40)
     for text in texts[:20]:
         ann("enqueue", chat, text)
     os.kill(cluster.node("gateway-2")["pid"], signal.SIGKILL)
-    for text in texts[20:]:
-        ann("enqueue", chat, text)
-        bob.say(chat, "bob")
-    cluster.run("cluster", "start", "gateway-2")
-    ann("send", chat, "last")
-    stored = bob.texts(chat)
-    assert [text for text in stored if text != "bob"] == [*texts, "last"]
-    becomes(ann.received, stored)
-    assert ann("log").count("online") > 1
+    try:
+        for text in texts[20:]:
+            ann("enqueue", chat, text)
+            bob.say(chat, "bob")
+        ann("send", chat, "last")
+        stored = bob.texts(chat)
+        assert [text for text in stored if text != "bob"] == [*texts, "last"]
+        becomes(ann.received, stored)
+        assert ann("log").count("online") > 1
+    finally:
+        cluster.run("cluster", "start", "gateway-2")
 
 
 def test_refusal(ann, bob, chat):
