@@ -38,7 +38,7 @@ pub trait Names {
 
 impl Names for () {}
 
-/// How much of the markup counts. Escapes always do.
+/// How much of the markup counts. Escapes always do, except in Markdown's code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
     /// Only emoji, as in labels.
@@ -94,15 +94,20 @@ impl Parser<'_> {
         if self.text.body.ends_with(|c: char| !c.is_whitespace()) {
             self.text.push("\n");
         }
-        self.code(code.strip_suffix('\n').unwrap_or(code), language);
+        self.code(code.strip_suffix('\n').unwrap_or(code), language, level);
         if after.starts_with(|c: char| !c.is_whitespace()) {
             self.text.push("\n");
         }
     }
 
-    fn code(&mut self, source: &str, language: &str) {
+    /// Code has tags and escapes in `mrkdwn`, but not in Markdown.
+    fn code(&mut self, source: &str, language: &str, level: Level) {
         let start = self.text.body.len();
-        self.inline(source, Level::Tags);
+        if level == Level::Markdown {
+            self.text.push(source);
+        } else {
+            self.inline(source, Level::Tags);
+        }
         self.text.mark(start, EntityKind::Code, language);
     }
 
@@ -143,7 +148,7 @@ impl Parser<'_> {
             match markup {
                 Markup::Tag(tag) => self.tag(&tag),
                 Markup::Emoji(emoji) => self.text.push(emoji),
-                Markup::Code(code) => self.code(code, ""),
+                Markup::Code(code) => self.code(code, "", level),
                 Markup::Open => starts.push(self.text.body.len()),
                 Markup::Close(kind) => self.text.mark(starts.pop().unwrap_or_default(), kind, ""),
             }

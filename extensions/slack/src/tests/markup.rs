@@ -109,6 +109,14 @@ fn markdown_has_its_own_marks() {
     }
 }
 
+#[test]
+fn code_in_markdown_is_literal() {
+    let code = "<!here> <https://e.org|a> &amp;";
+    for source in [format!("`{code}`"), format!("```\n{code}\n```")] {
+        assert_eq!(converted(&source, Level::Markdown).spans(), [(Code, code, "")]);
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig {
         cases: 3_000, failure_persistence: None, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default()
