@@ -19,7 +19,8 @@ use super::{
 /// The keys in Stentor's own content types and in buttons whose values are for programs. Others, such as a sticker's `picture`, can be shown.
 const MACHINE_KEYS: &[&str] = &["currency", "data", "id", "payload", "zone"];
 /// The fields whose values are for programs.
-const MACHINE_FIELDS: &[&str] = &[fields::PUSH_SILENT, fields::SOURCE_ID, STREAM, "stentor.post", "stentor.thread"];
+const MACHINE_FIELDS: &[&str] =
+    &[fields::PUSH_SILENT, fields::SOURCE_ID, STREAM, "stentor.post", "stentor.slack_head_lines", "stentor.thread"];
 /// The author of a forwarded message that names none.
 const NO_AUTHOR: &str = "/";
 
