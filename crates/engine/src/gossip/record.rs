@@ -63,6 +63,11 @@ impl Device {
     pub(super) fn rank(&self) -> (u64, u64) {
         (self.session_no, self.since_ms)
     }
+
+    /// Whether both are connections of one shared session, whose ids differ only in the low 16 bits.
+    fn is_sibling(&self, other: &Self) -> bool {
+        (self.id ^ other.id) >> 16 == 0 && self.session_no == other.session_no
+    }
 }
 
 /// What stands for a device's id.
@@ -91,16 +96,21 @@ impl Entry {
     pub(super) fn put(&mut self, device: Device) -> bool {
         let mut devices = std::mem::take(&mut self.devices).into_vec();
         let known = devices.iter().position(|known| known.id == device.id);
+        let is_crowded = devices.len() >= DEVICES && devices.iter().all(Device::is_here);
         let changes = match known {
             Some(at) if devices[at] == device || devices[at].is_after(&device) => false,
             Some(at) => {
                 devices[at] = device;
                 true
             }
+            // A further connection of a device displaces nobody who is here.
+            None if is_crowded && devices.iter().any(|known| known.is_sibling(&device)) => false,
             None => {
                 if devices.len() >= DEVICES {
-                    // Those who are here stay before those who are gone.
-                    devices.sort_by_key(|device| (device.is_here(), device.since_ms));
+                    // Those who are here stay before those who are gone, and a first connection before further ones.
+                    let all = devices.clone();
+                    let is_first = |it: &Device| !all.iter().any(|old| old.is_sibling(it) && old.rank() < it.rank());
+                    devices.sort_by_key(|device| (device.is_here(), is_first(device), device.since_ms));
                     devices.remove(0);
                 }
                 devices.push(device);
@@ -132,5 +142,30 @@ impl Entry {
     pub(super) fn from_proto(record: Record) -> Self {
         let devices = record.devices.iter().take(VIEWED_DEVICES).map(Device::from_proto).collect();
         Self { devices, status: record.status.map(Box::new) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_connections_of_one_device_displace_no_other_device() {
+        let device = |name: &str, tag: u64, since_ms: u64| {
+            let (id, state) = (device_hash(name) ^ tag, PresenceState::Online);
+            Device { id, session_no: 1, since_ms, state, seen_ms: 0 }
+        };
+        let (phone, laptop, mut entry) = (device("phone", 0, 1), device("laptop", 0, 50), Entry::default());
+        let scripts: Vec<_> = (2..22).map(|number| device("cron", number, number)).collect();
+        entry.put(phone);
+        for script in &scripts {
+            entry.put(*script);
+        }
+        entry.put(laptop);
+        for script in scripts.iter().rev() {
+            entry.put(script.ended(60));
+        }
+        let here: Vec<_> = entry.devices.iter().copied().filter(Device::is_here).collect();
+        assert_eq!(here, [phone, laptop]);
     }
 }
