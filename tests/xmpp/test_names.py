@@ -103,6 +103,20 @@ def test_mentions_count_code_points_in_both_directions(cluster, ann, user):
     b.expect("message/replace", f"message/reference[@begin='6'][@end='9'][@uri='xmpp:{room}']")
 
 
+def test_a_resend_is_stored_once_although_its_nickname_is_no_longer_known(tea, ann, bob):
+    group, room = tea
+    a, b = enter(ann, room), enter(bob, room)
+    b.send(f"<presence to='{room}/bobby'/>")
+    a.expect(f"presence[@from='{room}/bobby']")
+    name = send(a, room, "bobby: tea?")
+    assert mentions(bob, group, 1) == [("bobby", bob.id)]
+    a.drop()
+    a = enter(ann, room)
+    send(a, room, "bobby: tea?", name=name)
+    a.close()
+    assert texts(bob, group) == ["bobby: tea?"]
+
+
 @pytest.mark.parametrize("in_room", [False, True])
 def test_a_bots_buttons_are_shown_and_pressed(cluster, ann, user, in_room):
     bot = user("bot")

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use stentor_gateway::extension::FILES_PATH;
 use stentor_proto::{
-    ids::{ConversationId, UserId},
+    ids::{ConversationId, Seq, UserId},
     method::conversations::Create,
     reason::Reason,
     v1::{self, ConversationKind, CreateRequest, EventKind},
@@ -182,6 +182,17 @@ pub(super) fn salt(session: &Session) -> u64 {
     session.environment.random() as u64
 }
 
+/// The seq of a room's message that the user has sent with this id and text before. The mentions of a resend can
+/// differ, because they depend on the nicknames that the session knows.
+async fn first_copy(chat: Chat<'_>, id: &str, send: &v1::Send) -> Option<Seq> {
+    if !chat.is_room() || !send.files.is_empty() {
+        return None;
+    }
+    let event = history::find_event(chat, id, Author::Own).await.ok()??.event;
+    let is_same = chat.is_own(&event.header.sender) && event.header.kind == send.kind && event.body == send.body;
+    is_same.then_some(Seq(event.header.seq))
+}
+
 fn send(session: &Arc<Session>, conversation: &ConversationId, stanza: &Element, mut draft: Draft) -> Pending {
     let is_action = draft.body.remove_action_prefix();
     let Stored { client_id, mut fields } = stored_ids(session, stanza);
@@ -208,6 +219,11 @@ fn send(session: &Arc<Session>, conversation: &ConversationId, stanza: &Element,
     let (session, conversation) = (session.clone(), conversation.clone());
     Box::pin(async move {
         let mut result = answer.await;
+        let is_reused = result.as_ref().is_err_and(|refusal| refusal.reason == Reason::ClientIdReused.code());
+        if is_reused && let Some((id, origin)) = &ids {
+            let (chat, id) = (Chat::new(&session, &conversation), origin.as_deref().unwrap_or(id));
+            result = Box::pin(first_copy(chat, id, &send)).await.map_or(result, Ok);
+        }
         // The client has used the id before, for another message.
         if let (Err(refusal), Some((id, origin))) = (&result, &ids)
             && refusal.reason == Reason::ClientIdReused.code()
