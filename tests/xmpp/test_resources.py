@@ -164,6 +164,15 @@ def test_all_resources_end_with_their_password(cluster, ann, cause):
     assert is_refused(ann, password)
 
 
+def test_a_login_whose_password_has_ended_replaces_nobody(ann):
+    old = ann.login(password=create(ann))
+    new = ann.connect(password=create(ann), resource="same")
+    request = BIND.replace("/>", "><resource>same</resource></bind>")
+    old.send(f"<iq type='set' id='b'>{request}</iq>")
+    assert old.stream_error() == "not-authorized"
+    new.sync()
+
+
 def test_a_displaced_device_returns_with_a_new_token(ann, policy):
     def is_limited_by_kind():
         try:

@@ -85,6 +85,10 @@ async fn negotiate(server: &Arc<Server>, stream: &mut Stream) -> Result<Box<Driv
             && element.attribute("type") == Some("set")
             && let Some(request) = element.child("bind", BIND)
         {
+            // A credential that has ended since the login must not replace another connection.
+            if server.resources.lock().contains_key(&device) {
+                server.gateway.authenticate(&login).await?;
+            }
             let requested = request.child("resource", BIND).map(Element::text).unwrap_or_default();
             let resource = match requested.len() {
                 0..=MAX_RESOURCE_BYTES => Resource::bind(server, &device, &requested).await,
