@@ -115,7 +115,9 @@ def binary_archive(binary: Path, out: Path, work: Path) -> Path:
     root = work / "root"
     run("deploy/image/build.py", binary, "--folder", root)
     sbom = root / "usr/share/sbom/stentor.cdx.json"
-    files = tracked("README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "docs", "deploy/systemd", "deploy/compose*")
+    files = tracked(
+        "README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "docs", "deploy/systemd", "deploy/compose*"
+    )
     files |= {notice.name: notice for notice in (root / "usr/share/doc/stentor").iterdir()}
     files |= {"stentor": root / "usr/local/bin/stentor", sbom.name: sbom, "LICENSE-CRATES.txt": crate_licences(sbom)}
     name = f"stentor-{VERSION}-linux-{platform.machine()}"
