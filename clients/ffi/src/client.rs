@@ -2,7 +2,10 @@
 
 use std::{
     collections::VecDeque,
-    sync::{Arc, atomic::AtomicUsize},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed},
+    },
     time::{Duration, Instant},
 };
 
@@ -136,11 +139,13 @@ pub(crate) struct Core {
     pub(crate) closing: tokio::sync::Mutex<()>,
     /// The number of pauses and closes that wait for `closing`.
     pub(crate) stoppers: AtomicUsize,
+    is_signing_out: AtomicBool,
 }
 
 impl Core {
-    /// The first end stays.
+    /// The first end stays. A sign-out ends as `CLOSED`, also if its own revocation arrives before its response.
     pub(crate) fn end(&self, failure: Failure) {
+        let failure = if self.is_signing_out.load(Relaxed) { Failure::closed() } else { failure };
         set_connection(&self.connection, Connection::Ended { failure });
         let source = self.settings.tokens.source.lock().take();
         drop(source);
@@ -191,6 +196,7 @@ impl Core {
         let _ = self.reopen(|| false).await;
         let _ = tokio::time::timeout(SIGN_OUT_CONNECT_TIMEOUT, self.connect_now()).await;
         let token = self.settings.tokens.last.lock().clone();
+        self.is_signing_out.store(true, Relaxed);
         let result = self.client().sign_out(&token).await;
         self.end(Failure::closed());
         Ok(result?)
@@ -318,6 +324,7 @@ async fn open(settings: Settings) -> Result<Arc<Session>> {
         typed: Mutex::default(),
         closing: tokio::sync::Mutex::default(),
         stoppers: AtomicUsize::default(),
+        is_signing_out: AtomicBool::default(),
     });
     runtime::detach(changes::pump(&core));
     Ok(Arc::new(Session(core)))
