@@ -174,6 +174,7 @@ pub(crate) fn pump(core: &Arc<Core>) -> impl Future<Output = ()> + Send + use<> 
 }
 
 async fn pass_on(core: &Core, client: &Client, incoming: Arc<Incoming>) {
+    let listeners = core.listeners.lock().recipients_of(&incoming);
     match &*incoming {
         Incoming::Connected { .. } if client.is_connected() => set_connection(&core.connection, Connection::Online),
         Incoming::Disconnected { reason } => {
@@ -186,11 +187,6 @@ async fn pass_on(core: &Core, client: &Client, incoming: Arc<Incoming>) {
         core.inbox_changed.send_replace(());
     }
     let _ = core.timelines.send(Arc::clone(&incoming));
-    let listeners = {
-        let mut listeners = core.listeners.lock();
-        listeners.retain(|listener| !listener.is_closed());
-        listeners.clone()
-    };
     for listener in listeners {
         for change in changes_of(&incoming, client.identity().map_or("", |me| me.user.as_str())) {
             let _ = listener.send(change).await;
@@ -201,6 +197,32 @@ async fn pass_on(core: &Core, client: &Client, incoming: Arc<Incoming>) {
         Incoming::Hidden { conversation, hidden } => client.delivered(conversation, hidden.to),
         Incoming::HistorySkipped { conversation, upto, .. } => client.delivered(conversation, *upto),
         _ => {}
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct Listeners {
+    senders: Vec<mpsc::Sender<Change>>,
+    is_up_to_date: bool,
+}
+
+impl Listeners {
+    fn recipients_of(&mut self, incoming: &Incoming) -> Vec<mpsc::Sender<Change>> {
+        if matches!(incoming, Incoming::UpToDate | Incoming::Connected { .. }) {
+            self.is_up_to_date = matches!(incoming, Incoming::UpToDate);
+        }
+        self.senders.retain(|sender| !sender.is_closed());
+        self.senders.clone()
+    }
+
+    /// An app can only listen after `open`, when `UpToDate` may have passed.
+    fn add(&mut self, is_online: bool) -> mpsc::Receiver<Change> {
+        let (sender, changes) = mpsc::channel(BACKLOG);
+        if is_online && self.is_up_to_date {
+            let _ = sender.try_send(Change::UpToDate);
+        }
+        self.senders.push(sender);
+        changes
     }
 }
 
@@ -259,9 +281,9 @@ impl NativeClient {
     }
 
     pub fn changes(&self) -> Arc<NativeStream> {
-        let ((listener, changes), mut connection) = (mpsc::channel(BACKLOG), self.core().connection.subscribe());
+        let mut connection = self.core().connection.subscribe();
         connection.mark_changed();
-        self.core().listeners.lock().push(listener);
+        let changes = self.core().listeners.lock().add(*connection.borrow() == Connection::Online);
         NativeStream::new(&self.session, Listener { changes, connection, has_ended: false })
     }
 }

@@ -14,7 +14,7 @@ use stentor_client::{Builder, Client, ClientTls, ConversationId, Incoming};
 use tokio::sync::{broadcast, mpsc, watch};
 
 use crate::{
-    changes::{self, Change},
+    changes::{self, Listeners},
     error::{Failure, Result, unsigned},
     messages::PendingSend,
     pause::Current,
@@ -127,7 +127,7 @@ pub(crate) struct Core {
     pub(crate) current: watch::Sender<Current>,
     pub(crate) settings: Settings,
     pub(crate) connection: watch::Sender<Connection>,
-    pub(crate) listeners: Mutex<Vec<mpsc::Sender<Change>>>,
+    pub(crate) listeners: Mutex<Listeners>,
     pub(crate) timelines: broadcast::Sender<Arc<Incoming>>,
     pub(crate) inbox_changed: watch::Sender<()>,
     /// Tells of each change of the outbox. It holds the client ids of the last sends that left it without an event.

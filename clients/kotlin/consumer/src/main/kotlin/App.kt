@@ -43,6 +43,7 @@ suspend fun app() {
         val token = suspend { if (online.value) env(PHONE) else error("no network") }
         StentorClient.open(options(PHONE), SyncMode.ON_DEMAND, token).use { uma ->
             same(uma.changes.until("end") { it is Change.EventAdded || it == Change.UpToDate }, Change.UpToDate)
+            uma.changes.until("UpToDate for a late collector") { it == Change.UpToDate }
             uma.inbox().until("fields") { it.conversations.singleOrNull()?.fields == mapOf("state" to "open") }
             val first = uma.timeline(old, withoutThreadReplies = true).use { view -> view.states.first { it.loaded } }
             same(first.texts, listOf("🍵 version 39"))
