@@ -176,11 +176,6 @@ impl Params {
     }
 }
 
-/// The longest start of a text that has at most so many bytes.
-pub(crate) fn shortened(text: &str, bytes: usize) -> &str {
-    &text[..(0..=bytes).rfind(|&end| text.is_char_boundary(end)).unwrap_or_default()]
-}
-
 fn missing(name: &str) -> Error {
     Error::bad(format!("{name} is empty"))
 }

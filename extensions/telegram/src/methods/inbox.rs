@@ -1,7 +1,10 @@
 //! The methods about the bot itself: its updates, its webhook and its commands.
 
 use serde_json::{Value, json};
-use stentor_engine::bot::{delivery::MAX_CONNECTIONS, scope};
+use stentor_engine::{
+    bot::{delivery::MAX_CONNECTIONS, scope},
+    text::prefix,
+};
 use stentor_proto::{
     method::bots,
     reason::Reason,
@@ -12,7 +15,7 @@ use stentor_proto::{
 };
 use stentor_transport::outbound;
 
-use crate::{Call, Error, objects::string, params::shortened, short_ids::translate_page, updates};
+use crate::{Call, Error, objects::string, short_ids::translate_page, updates};
 
 const MAX_WAIT_S: i64 = 50;
 const DEFAULT_CONNECTIONS: u32 = 40;
@@ -174,7 +177,7 @@ fn is_main_list(call: &Call<'_>) -> Result<bool, Error> {
 
 pub(super) async fn set_commands(call: &Call<'_>) -> Result<Value, Error> {
     let command = |command: &Value| {
-        let description = shortened(string(&command["description"]), MAX_DESCRIPTION_BYTES).to_owned();
+        let description = prefix(string(&command["description"]), MAX_DESCRIPTION_BYTES).to_owned();
         let name = string(&command["command"]).trim_start_matches('/').to_owned();
         BotCommand { name, description, private: command["is_ephemeral"] == true }
     };

@@ -10,13 +10,14 @@ use stentor_engine::{
         scope,
     },
     rate::Meter,
+    text::prefix,
 };
 use stentor_proto::{
     method::users,
     v1::{BotScope, Details, GetProfilesRequest, Profile, UpdateProfileRequest, UpdateRequest},
 };
 
-use crate::{Call, Error, objects::string, params::shortened};
+use crate::{Call, Error, objects::string};
 
 const MAX_FIELD_BYTES: usize = 1_024;
 
@@ -39,7 +40,7 @@ fn field_of(call: &Call<'_>, text: &str) -> Option<String> {
 }
 
 pub(super) async fn set_text(call: &Call<'_>, text: &str) -> Result<Value, Error> {
-    let value = shortened(&call.params.text(text), MAX_FIELD_BYTES).to_owned();
+    let value = prefix(&call.params.text(text), MAX_FIELD_BYTES).to_owned();
     let profile = match field_of(call, text) {
         Some(field) => Profile { fields: [(field, value)].into(), ..Profile::default() },
         None => Profile { name: Some(value), ..Profile::default() },

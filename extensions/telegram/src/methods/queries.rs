@@ -1,13 +1,14 @@
 //! Answers the press of a button and the checkout of an invoice.
 
 use serde_json::Value;
+use stentor_engine::text::prefix;
 use stentor_proto::{
     method::{bots, payments},
     reason::Reason,
     v1::{BotAnswerRequest, ConfirmCheckoutRequest},
 };
 
-use crate::{Call, Error, ids, params::shortened};
+use crate::{Call, Error, ids};
 
 const BAD_QUERY: &str = "query is too old and response timeout expired or query ID is invalid";
 const MAX_REFUSAL_BYTES: usize = 256;
@@ -27,7 +28,7 @@ pub(super) async fn answer_checkout(call: &Call<'_>) -> Result<Value, Error> {
     let [conversation, payment] =
         ids::unpack(&params.text("pre_checkout_query_id")).ok_or_else(|| Error::bad(BAD_QUERY))?;
     let refusal = if params.flag("ok") { String::new() } else { params.required("error_message")? };
-    let refusal = shortened(&refusal, MAX_REFUSAL_BYTES).to_owned();
+    let refusal = prefix(&refusal, MAX_REFUSAL_BYTES).to_owned();
     let confirmed = call.api::<payments::Confirm>(ConfirmCheckoutRequest { conversation, payment, refusal }).await;
     confirmed.map_err(|error| error.or_if(Reason::UnknownPayment, 400, BAD_QUERY))?;
     Ok(true.into())
