@@ -18,6 +18,7 @@ use stentor_engine::{
     placement::SlotMap,
     session::cursor_clock::CursorClock,
 };
+use stentor_files::inspect::Inspector;
 use stentor_gossip::{Gossip, Watch};
 use stentor_proto::{
     Bytes,
@@ -129,6 +130,8 @@ pub struct Core {
     pub(crate) traces: Option<Traces>,
     /// `None` without a file store.
     pub(crate) files: Option<Arc<Files>>,
+    /// That of `files`, if there is a store. Avatars need none.
+    pub(crate) inspector: Arc<Inspector>,
     /// The connections that have shown no token yet.
     pub(crate) before_hello: stentor_transport::idle::IdleConnections,
     /// The apps whose keys the brokers are to fetch.
@@ -162,6 +165,7 @@ impl Core {
             services: Services::new(host.clone(), outbound, MediaServers::default(), limits, metrics.of_handlers()),
             links: Links::new(&host, config.report(), metrics.faults.clone()),
             access_sources: crate::access::Sources::new(&config.name),
+            inspector: Inspector::without_scanner(config.files.max_pixels).into(),
             config,
             host,
             metrics,
@@ -189,7 +193,8 @@ impl Core {
 
     pub(crate) fn with_media(mut self, files: Option<Arc<Files>>, media_servers: MediaServers) -> Self {
         self.services.media_servers = media_servers;
-        Self { files, ..self }
+        let inspector = files.as_ref().map_or(self.inspector, |files| files.inspector.clone());
+        Self { files, inspector, ..self }
     }
 
     /// Monotonic time since the start, in ms.

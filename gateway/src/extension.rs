@@ -5,8 +5,13 @@ use std::{net::SocketAddr, sync::Arc};
 use bytes::Bytes;
 use futures_util::future::{BoxFuture, join_all};
 use prometheus_client::{metrics::gauge::Gauge, registry::Registry};
-use stentor_api::Services;
+use stentor_api::{Budget, Services, queue_owner};
+use stentor_engine::{
+    avatar,
+    rate::{Cost, Meter},
+};
 use stentor_files::inspect::Decoder;
+use stentor_proto::v1::Refusal;
 use stentor_transport::{
     Address, Listener,
     admission::Admission,
@@ -122,7 +127,7 @@ impl Setup<'_> {
 
     /// Lets uploaded pictures get thumbnails. Without a decoder they are plain files.
     pub fn set_picture_decoder(&self, decoder: Decoder) {
-        self.node.files.iter().for_each(|files| files.inspector.set_decoder(decoder));
+        self.node.inspector.set_decoder(decoder);
     }
 
     /// Runs `close` in an orderly stop, after the node's tasks have ended.
@@ -191,6 +196,13 @@ impl Core {
     /// Completes when the node begins to stop.
     pub fn drained(&self) -> impl Future<Output = ()> + Send + use<> {
         futures_util::FutureExt::map(self.services.drained(), drop)
+    }
+
+    /// Scales a picture down if it is too large for an avatar, which costs a send. Other protocols have no SDK for this.
+    pub async fn fit_avatar(&self, caller: &Caller, picture: Bytes) -> Result<Bytes, Refusal> {
+        let Err(refusal) = stentor_api::check_avatar(&picture) else { return Ok(picture) };
+        Budget::of_caller(self, caller).admit(Cost::of(Meter::Sends, 1))?;
+        self.inspector.avatar(&queue_owner(caller), &picture, avatar::MAX_BYTES).await?.ok_or(refusal)
     }
 
     /// Counts a new connection; `None` without a file descriptor to spare.

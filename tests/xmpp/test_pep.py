@@ -110,10 +110,20 @@ def test_the_avatar_is_the_picture_in_pep_vcard_and_presence(tea, ann, bob):
     old = f"node='{DATA}'><item id='{'0' * 40}'/>"
     assert condition(pubsub(b, "get", f"<items {old}</items>", ann.jid)) == "item-not-found"
     assert condition(pubsub(a, "set", f"<retract {old}</retract>")) == "item-not-found"
-    assert condition(publish_avatar(a, b"no image")[1]) == "not-acceptable"
+    assert condition(publish(a, DATA, f"<data xmlns='{DATA}'>bm8gaW1hZ2U=</data>")) == "not-acceptable"
     assert "picture" in profile(ann)
     a.result(publish(a, METADATA, f"<metadata xmlns='{METADATA}'/>"))
     assert len(b.expect(event(ann, METADATA)).find("event/items/item/metadata")) == 0
+
+
+def test_a_large_avatar_is_scaled_down(ann, bob):
+    a, image = ann.connect(), png(400)
+    a.result(publish_avatar(a, image)[1])
+    photo = f"<PHOTO><BINVAL>{base64.b64encode(image).decode()}</BINVAL></PHOTO>"
+    b = bob.connect()
+    b.result(b.iq("set", f"<vCard xmlns='vcard-temp'>{photo}</vCard>"))
+    for user in (ann, bob):
+        assert 0 < len(base64.b64decode(user.call("Users/GetAvatar")["image"])) <= 32 * 1024 < len(image)
 
 
 def test_a_join_shows_the_avatar_of_an_occupant_who_is_no_contact(tea, ann, bob):

@@ -189,8 +189,6 @@ def test_word_filters_hold_for_every_text(cluster, tea, ann, bob, user, word_fil
         a.iq("set", "<vCard xmlns='vcard-temp'><FN>darn</FN></vCard>"),
         publish_nick(a, "darn"),
         configure(a, room, roomname="darn"),
-        admin(a, room, f"nick='{bob.id}' role='none'", "darn"),
-        admin(a, room, f"jid='{bob.jid}' affiliation='outcast'", "darn"),
         a.iq("get", slot, cluster.uploads),
         a.iq("set", "<note xmlns='urn:example:note' title='darn'/>", b.jid),
     ]
@@ -219,6 +217,11 @@ def test_word_filters_hold_for_every_text(cluster, tea, ann, bob, user, word_fil
     for text in ("one", "darn", "two"):
         send(a, bob.jid, text)
     until(lambda: texts(bob, chat) == ["one", "two"])
+
+    a.result(admin(a, room, f"nick='{bob.id}' role='none'", "said darn"))
+    for client in (a, b):
+        assert client.expect(of(room, bob), "*/x/status[@code='307']").find("x/item/reason") is None
+    a.result(admin(a, room, f"jid='{bob.jid}' affiliation='outcast'", "said darn"))
 
 
 def test_only_the_backend_names_users_if_the_policy_says_so(tea, ann, bob, user, policy):

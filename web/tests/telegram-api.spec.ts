@@ -119,11 +119,15 @@ test("messages are sent, edited and deleted, and errors have Telegram's words", 
 });
 
 test("a bot that sends too fast is told when to retry", async () => {
-  const { bot, user } = await pair(world, "cid");
-  await world.group(user, "slow", "cid_bot");
-  await user("Conversations/SetPermissions", { conversation: "slow", permissions: { slowModeS: 3_600 } });
+  const { bot, user, chat_id, say } = await pair(world, "cid");
+  for (const [conversation, slowModeS] of Object.entries({ slow: 3_600, brisk: 1 })) {
+    await world.group(user, conversation, "cid_bot");
+    await user("Conversations/SetPermissions", { conversation, permissions: { slowModeS } });
+  }
+  const copies = { from_chat_id: chat_id, message_ids: [await say("a"), await say("b"), await say("c")] };
+  expect(await bot("copyMessages", { ...copies, chat_id: "@brisk" })).toHaveLength(3);
+  expect(await bot("copyMessages", { ...copies, chat_id: "@slow" }), "a retry would repeat it").toHaveLength(1);
   const send = () => bot("sendMessage", { chat_id: "@slow", text: "x" });
-  expect(await send()).toHaveProperty("message_id");
   const { status, description, parameters } = await send();
   expect([status, description]).toEqual([429, `Too Many Requests: retry after ${parameters.retry_after}`]);
   expect(Math.abs(parameters.retry_after - 3_600)).toBeLessThan(600);
@@ -175,6 +179,17 @@ test("files come from a request, an address or an id, and an album is an update 
   const media = JSON.stringify([1, 2].map(() => ({ type: "photo", media: "attach://p", caption: "Both" })));
   const album = await bot("sendMediaGroup", form({ chat_id, media, p: new File([PIXEL], "p.gif") }));
   expect(album).toMatchObject([{ caption: "Both" }, { media_group_id: album[0].media_group_id }]);
+  const captions = ["Één", "<b>Two</b>"].map((caption) => ({
+    type: "photo",
+    media: "attach://p",
+    caption,
+    parse_mode: "HTML",
+  }));
+  const [captioned] = await bot(
+    "sendMediaGroup",
+    form({ chat_id, media: JSON.stringify(captions), p: new File([PIXEL], "p.gif") }),
+  );
+  expect(captioned).toMatchObject({ caption: "Één\nTwo", caption_entities: [{ type: "bold", offset: 4, length: 3 }] });
   const files = [];
   for (const { photo } of album) {
     const copy = { conversation, id: photo[0].file_unique_id, toConversation: conversation };

@@ -144,6 +144,9 @@ test("a bot manages roles, permissions, links and join requests", async () => {
   await bot("unpinAllChatMessages", { chat_id });
   expect(await user("Messages/ListPins", { conversation })).toEqual({});
   await fails(bot("setChatPhoto", form({ chat_id, photo: new File(["no picture"], "a.png") })), 400, "");
+  const photo = new File([PIXEL, Buffer.alloc(100_000)], "large.gif");
+  expect(await bot("setChatPhoto", form({ chat_id, photo }))).toBe(true);
+  expect(await user("Conversations/GetAvatar", { conversation })).toHaveProperty("image");
   expect(await bot("deleteChatPhoto", { chat_id })).toBe(true);
 });
 
@@ -227,6 +230,9 @@ test("a menu button opens its mini-app, and one chat can have its own", async ({
   const menu = (text: string) => ({ type: "web_app", text, web_app: { url: `${origin}/${text}` } });
   const launch = (text: string) => user("Bots/LaunchMiniApp", { conversation, url: `${origin}/${text}` });
   await bot("setChatMenuButton", { menu_button: menu("Shop") });
+  const description = "茶".repeat(512);
+  await bot("setMyDescription", { description });
+  expect(await bot("getMyDescription")).toEqual({ description });
   await bot("setMyDescription", { description: "Sells tea" });
   expect([await bot("getMyDescription"), await bot("getMyName")]).toEqual([
     { description: "Sells tea" },

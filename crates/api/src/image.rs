@@ -1,4 +1,4 @@
-//! Reads the type and dimensions of an avatar from its header. Nodes never decode it, but every viewer does, and 32 KiB
+//! Reads the type and dimensions of an avatar from its header. The API never decodes it, but every viewer does, and 32 KiB
 //! can hold a picture of 250 million pixels.
 
 use bytes::Bytes;
@@ -17,7 +17,7 @@ pub(crate) fn prepare(image: &[u8]) -> Result<Bytes, Refusal> {
 }
 
 /// Refuses what is no small JPEG, PNG or WebP. An empty image removes an avatar.
-pub(crate) fn check(image: &[u8]) -> Result<(), Refusal> {
+pub fn check(image: &[u8]) -> Result<(), Refusal> {
     Reason::BadAvatar.at_most("image", image.len(), MAX_BYTES, "bytes")?;
     match header(image) {
         Some((_, sides)) if sides.iter().all(|side| (1..=MAX_SIDE).contains(side)) => Ok(()),

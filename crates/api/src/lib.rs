@@ -37,6 +37,7 @@ pub use feed_hints::FeedHints;
 pub use grpc::{Answers, bearer, caller, while_good};
 pub use handlers::search::{SEARCH_CONSUMER, SEARCH_LANGUAGES, Searchable, SearchablePage};
 pub use handlers::{Handlers, PresenceChanges, ProfileWatch, RtcCounters, member_id};
+pub use image::check as check_avatar;
 pub use names::{check_new_user, clean_user};
 pub use push_extension::{PushChecks, PushTester, vapid_public_key};
 pub use queues::{Queues, queue_owner};

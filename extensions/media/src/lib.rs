@@ -13,7 +13,7 @@ use image::{
     codecs::{jpeg::JpegEncoder, png::PngEncoder},
     metadata::Orientation,
 };
-use stentor_files::inspect::{MAX_BYTES_PER_PIXEL, Preview};
+use stentor_files::inspect::{MAX_BYTES_PER_PIXEL, Preview, Purpose};
 
 use self::cost::Cost;
 
@@ -21,6 +21,8 @@ use self::cost::Cost;
 const THUMBNAIL_SIDE: u32 = 800;
 /// The same for a picture with transparency, which is stored without loss.
 const TRANSPARENT_SIDE: u32 = 512;
+/// The longer side of an avatar: the first with which it has few enough bytes.
+const AVATAR_SIDES: [u32; 5] = [256, 192, 128, 64, 32];
 /// The longest side that the ThumbHash format takes.
 const HASH_SIDE: u32 = 100;
 /// Of a JPEG at the pixel limit. Each scan is a pass over all pixels, however few bytes it has. Encoders write about 10.
@@ -32,11 +34,11 @@ const DECODER_BYTES: u64 = 16 * 1024 * 1024;
 
 /// `None` for a picture that is damaged, too large, or has too many scans. This takes CPU time: call it on a blocking thread.
 pub fn preview(bytes: &[u8], max_pixels: u64) -> Option<Preview> {
-    decode(bytes, max_pixels, &mut |_| ())
+    decode(bytes, max_pixels, Purpose::Message, &mut |_| ())
 }
 
 /// As [`preview`]. It calls `reserve` with the bytes of memory that it is about to allocate.
-pub fn decode(bytes: &[u8], max_pixels: u64, reserve: &mut dyn FnMut(u64)) -> Option<Preview> {
+pub fn decode(bytes: &[u8], max_pixels: u64, purpose: Purpose, reserve: &mut dyn FnMut(u64)) -> Option<Preview> {
     let mut reader = ImageReader::new(Cursor::new(bytes)).with_guessed_format().ok()?;
     let cost = Cost::of(reader.format()?, bytes)?;
     let max_bytes = max_pixels.saturating_mul(4);
@@ -65,7 +67,14 @@ pub fn decode(bytes: &[u8], max_pixels: u64, reserve: &mut dyn FnMut(u64)) -> Op
     let tiny = fit(small.clone(), HASH_SIDE).into_rgba8();
     let thumbhash = thumbhash::rgba_to_thumb_hash(tiny.width() as usize, tiny.height() as usize, tiny.as_raw()).into();
     let (width, height) = if swaps_sides(orientation) { (height, width) } else { (width, height) };
-    Some(Preview { width, height, thumbnail: encode(small, profile)?.into(), thumbhash })
+    let thumbnail = match purpose {
+        Purpose::Message => encode(small, profile),
+        Purpose::Avatar(max_bytes) => AVATAR_SIDES
+            .into_iter()
+            .filter_map(|side| encode(fit(small.clone(), side), profile.clone()))
+            .find(|encoded| encoded.len() <= max_bytes),
+    };
+    Some(Preview { width, height, thumbnail: thumbnail?.into(), thumbhash })
 }
 
 fn swaps_sides(orientation: Orientation) -> bool {

@@ -14,7 +14,7 @@ use tokio::{
 };
 
 use stentor_files::inspect::{
-    BY_CONTENT, Content, Inspected, Inspector, InspectorConfig, MAX_BYTES_PER_PIXEL, Owner, ScannerConfig,
+    BY_CONTENT, Content, Inspected, Inspector, InspectorConfig, MAX_BYTES_PER_PIXEL, Owner, Purpose, ScannerConfig,
     thumbnail_type,
 };
 
@@ -190,7 +190,7 @@ proptest! {
 async fn a_small_picture_does_not_wait_for_large_ones() {
     static GATE: tokio::sync::RwLock<()> = tokio::sync::RwLock::const_new(());
     let (inspector, closed) = (Inspector::new(&InspectorConfig::default()).unwrap(), GATE.write().await);
-    inspector.set_decoder(|bytes, max_pixels, _| {
+    inspector.set_decoder(|bytes, max_pixels, _, _| {
         if bytes == b"large" && max_pixels > 50_000_000 {
             drop(GATE.blocking_read());
         }
@@ -214,7 +214,7 @@ async fn slow_large_pictures_leave_room_for_another_within_the_memory_limit() {
     static STARTED: tokio::sync::Semaphore = tokio::sync::Semaphore::const_new(0);
     let (inspector, closed) = (Inspector::new(&InspectorConfig::default()).unwrap(), GATE.write().await);
     // Every picture has the most pixels. A GIF takes the most memory too, and hangs.
-    inspector.set_decoder(|bytes, max_pixels, reserve| {
+    inspector.set_decoder(|bytes, max_pixels, _, reserve| {
         if max_pixels < 50_000_000 {
             return None;
         }
@@ -244,11 +244,32 @@ async fn slow_large_pictures_leave_room_for_another_within_the_memory_limit() {
     assert_eq!([first, second, other].map(|preview| preview.unwrap().width), [8; 3]);
 }
 
+#[tokio::test]
+async fn an_avatar_fits_although_its_picture_does_not_compress() {
+    const MAX_BYTES: usize = 32 * 1024;
+    let inspector = inspector(&InspectorConfig::default());
+    let avatar =
+        async |picture: Vec<u8>| inspector.avatar(&Owner::default(), &picture.into(), MAX_BYTES).await.unwrap();
+    let mut state = 1_u32;
+    let noise = RgbaImage::from_fn(256, 256, |_, _| {
+        state = state.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
+        Rgba((state ^ (state >> 15)).to_le_bytes())
+    });
+    for (picture, sides) in
+        [(encoded(&noise.into(), ImageFormat::Png), (64, 64)), (photo(&marked(2_000, 1_000), 6, b""), (128, 256))]
+    {
+        let scaled = avatar(picture).await.unwrap();
+        assert!(scaled.len() <= MAX_BYTES);
+        assert_eq!(image::load_from_memory(&scaled).unwrap().dimensions(), sides);
+    }
+    assert_eq!(avatar(b"no picture".to_vec()).await, None);
+}
+
 #[test]
 fn a_decoder_reserves_its_output_and_its_buffers() {
     let reserved = |picture: &[u8]| {
         let mut reserved = 0;
-        crate::decode(picture, 256, &mut |bytes| reserved = bytes);
+        crate::decode(picture, 256, Purpose::Message, &mut |bytes| reserved = bytes);
         reserved / 256
     };
     assert_eq!(FORMATS.map(|format| reserved(&encoded(&marked(16, 16), format))), [3, 3, 9, 8]);

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 
+use bytes::Bytes;
 use futures_util::future::{BoxFuture, OptionFuture};
 use parking_lot::Mutex;
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
@@ -254,9 +255,9 @@ pub(crate) async fn set_name(session: &Session, name: &str) -> Result<(), Refusa
 }
 
 /// The same for the avatar. An empty image removes it.
-pub(crate) async fn set_avatar(session: &Session, image: Vec<u8>) -> Result<(), Refusal> {
+pub(crate) async fn set_avatar(session: &Session, image: Bytes) -> Result<(), Refusal> {
     if image != avatar(session, session.user.as_str()).await?.image {
-        let request = SetUserAvatarRequest { user: String::new(), image: image.into() };
+        let request = SetUserAvatarRequest { user: String::new(), image };
         session.call_with_retries::<users::SetAvatar>(request).await?;
     }
     Ok(())

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use stentor_gateway::extension::{Slot, Slots, Uploader};
 use stentor_proto::{
     ids::ConversationId,
@@ -52,6 +53,12 @@ pub(crate) async fn download_url(
 ) -> Result<Option<String>, StanzaError> {
     let Some((uploads, _)) = service(session) else { return Ok(None) };
     Ok(uploads.url(uploader(session), conversation.as_str(), id).await?)
+}
+
+/// Scales a picture down if it is too large for an avatar.
+pub(crate) async fn fit_avatar(session: &Session, picture: Bytes) -> Result<Bytes, StanzaError> {
+    let Some(uploads) = session.environment.uploads() else { return Ok(picture) };
+    Ok(uploads.fit_avatar(uploader(session), picture).await?)
 }
 
 /// Serves the upload service.

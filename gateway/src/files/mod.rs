@@ -57,7 +57,7 @@ const SMALL_REQUESTS: QueueLimits =
 /// What a gateway with a store has.
 pub(crate) struct Files {
     pub(crate) store: Store,
-    pub(crate) inspector: Inspector,
+    pub(crate) inspector: Arc<Inspector>,
     max_bytes: u64,
     buffers: Buffers,
     completions: Completions,
@@ -76,7 +76,7 @@ impl Files {
         let Some(store) = config.open_store().map_err(|error| invalid(&error))? else { return Ok(None) };
         let files = Self {
             store,
-            inspector: Inspector::new(&config.inspector()).map_err(|error| invalid(&error))?,
+            inspector: Inspector::new(&config.inspector()).map_err(|error| invalid(&error))?.into(),
             max_bytes: config.max_bytes,
             buffers: Buffers::new(config.buffer_bytes),
             completions: Completions::default(),

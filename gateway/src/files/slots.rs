@@ -3,6 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use bytes::Bytes;
 use http::Method;
 use stentor_api::{Budget, Handlers};
 use stentor_engine::conversation::files::staging;
@@ -134,6 +135,11 @@ impl Slots {
             Err(refusal) if is(&refusal, Reason::UnknownFile) => Ok(None),
             copied => copied.map(Some),
         }
+    }
+
+    /// As [`Core::fit_avatar`].
+    pub async fn fit_avatar(&self, by: Uploader<'_>, picture: Bytes) -> Result<Bytes, Refusal> {
+        self.core.fit_avatar(&self.caller(by)?, picture).await
     }
 
     /// A download URL for the user. `None`: the file is gone.

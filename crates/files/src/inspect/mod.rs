@@ -68,9 +68,18 @@ pub fn takes_thumbnail(kind: FileKind, media_type: &str) -> bool {
     kind == FileKind::Video || matches!(media_type, "image/heif" | "image/avif")
 }
 
+/// What a preview's thumbnail is for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Purpose {
+    /// It fills a message.
+    Message,
+    /// It becomes an avatar, which has at most so many bytes.
+    Avatar(usize),
+}
+
 /// Makes the preview of a picture with at most so many pixels; `None` if it is damaged, too large or too costly.
 /// It first passes the bytes of memory that it needs to the callback, which blocks until they are free.
-pub type Decoder = fn(&[u8], u64, &mut dyn FnMut(u64)) -> Option<Preview>;
+pub type Decoder = fn(&[u8], u64, Purpose, &mut dyn FnMut(u64)) -> Option<Preview>;
 
 /// A file that may be completed.
 #[derive(Debug, Clone, PartialEq)]
@@ -96,16 +105,21 @@ impl Inspector {
     /// An inspector with these settings.
     pub fn new(config: &InspectorConfig) -> Result<Self, BadInspectorConfig> {
         let scanner = config.scanner.as_ref().map(Scanner::new).transpose()?;
-        let bytes = config.max_pixels.saturating_mul(SHARED_BYTES_PER_PIXEL) as usize;
+        Ok(Self { scanner, ..Self::without_scanner(config.max_pixels) })
+    }
+
+    /// An inspector that only decodes pictures.
+    pub fn without_scanner(max_pixels: u64) -> Self {
+        let bytes = max_pixels.saturating_mul(SHARED_BYTES_PER_PIXEL) as usize;
         let memory = QueueLimits { capacity: bytes, per_app: bytes, per_user: bytes, ..LARGE_PICTURES };
-        Ok(Self {
-            max_pixels: config.max_pixels,
-            scanner,
+        Self {
+            max_pixels,
+            scanner: None,
             small_pictures: WorkQueue::new("pictures", SMALL_PICTURES),
             large_pictures: WorkQueue::new("large pictures", LARGE_PICTURES),
             memory: WorkQueue::new("large pictures", memory),
             decoder: OnceLock::new(),
-        })
+        }
     }
 
     /// Without a decoder, every picture is a plain file.
@@ -126,7 +140,8 @@ impl Inspector {
         let mut preview = None;
         if matches!(kind, FileKind::Picture | FileKind::Sticker) {
             if claimed.size <= MAX_PICTURE_BYTES {
-                preview = self.decode(owner, claimed.size, || read_start(content, claimed.size)).await?;
+                preview =
+                    self.decode(owner, claimed.size, Purpose::Message, || read_start(content, claimed.size)).await?;
             }
             if preview.is_none() {
                 kind = FileKind::Unspecified;
@@ -158,10 +173,23 @@ impl Inspector {
     /// `MALFORMED` for anything but a whole JPEG, PNG, WebP or GIF within the pixel limit.
     pub async fn preview(&self, owner: &Owner, picture: Bytes) -> Result<Preview, Refusal> {
         let read = || std::future::ready(Ok(picture.clone()));
-        self.decode(owner, picture.len() as u64, read).await?.ok_or_else(|| {
+        self.decode(owner, picture.len() as u64, Purpose::Message, read).await?.ok_or_else(|| {
             Reason::Malformed
                 .with(format!("a thumbnail is a JPEG, PNG, WebP or GIF of at most {} pixels", self.max_pixels))
         })
+    }
+
+    /// A picture that is scaled down to at most `max_bytes`; `None` if it cannot be decoded.
+    ///
+    /// # Errors
+    /// `OVERLOADED`.
+    pub async fn avatar(&self, owner: &Owner, picture: &Bytes, max_bytes: usize) -> Result<Option<Bytes>, Refusal> {
+        if picture.len() as u64 > MAX_PICTURE_BYTES {
+            return Ok(None);
+        }
+        let read = || std::future::ready(Ok(picture.clone()));
+        let preview = self.decode(owner, picture.len() as u64, Purpose::Avatar(max_bytes), read).await?;
+        Ok(preview.map(|preview| preview.thumbnail))
     }
 
     /// Tries a picture as a small one first: the decoder refuses a larger one by its header. A waiting picture is not in
@@ -170,6 +198,7 @@ impl Inspector {
         &self,
         owner: &Owner,
         size: u64,
+        purpose: Purpose,
         read: impl Fn() -> F,
     ) -> Result<Option<Preview>, Refusal> {
         let Some(&decoder) = self.decoder.get() else { return Ok(None) };
@@ -183,7 +212,7 @@ impl Inspector {
             let decoding = tokio::task::spawn_blocking(move || {
                 // The thread keeps the permits, also if the caller is cancelled.
                 let mut permits = vec![permit];
-                decoder(&bytes, max_pixels, &mut |needed| {
+                decoder(&bytes, max_pixels, purpose, &mut |needed| {
                     if let Some(memory) = &memory {
                         // At most one decoder waits here, so none is shed.
                         permits.extend(Handle::current().block_on(memory.acquire(&owner, needed as usize)));

@@ -23,7 +23,7 @@ const MAX_DEPTH: usize = 32;
 /// Mentions by number in one text; each costs a lookup.
 const MAX_NUMBERS: usize = 100;
 /// Bytes of the entities' budget that stay free for the field `stentor.stream`.
-const RESERVED_BYTES: usize = 96;
+pub(crate) const RESERVED_BYTES: usize = 96;
 /// Until [`Parsed::into_text`], a mention by number is a link with this address.
 const USER_LINK: &str = "tg://user?id=";
 

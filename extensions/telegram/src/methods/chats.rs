@@ -2,10 +2,12 @@
 
 use bytes::Bytes;
 use serde_json::{Value, json};
-use stentor_engine::bot::numbers::other_user;
+use stentor_engine::bot::{numbers::other_user, scope};
 use stentor_proto::{
     method::conversations,
-    v1::{ConversationKind, Details, Role, SetConversationAvatarRequest, SetPermissionsRequest, UpdateRequest},
+    v1::{
+        BotScope, ConversationKind, Details, Role, SetConversationAvatarRequest, SetPermissionsRequest, UpdateRequest,
+    },
 };
 
 use crate::{Call, Error, members};
@@ -44,8 +46,10 @@ pub(super) async fn set_permissions(call: &Call<'_>) -> Result<Value, Error> {
 }
 
 pub(super) async fn set_photo(call: &Call<'_>) -> Result<Value, Error> {
+    scope::require(&call.bot, BotScope::Manage)?;
     let part = call.params.file("photo", &call.params.text("photo")).filter(|part| !part.content.is_empty());
-    replace_photo(call, part.ok_or_else(|| Error::bad("there is no photo in the request"))?.content.clone()).await
+    let (part, files) = part.zip(call.files).ok_or_else(|| Error::bad("there is no photo in the request"))?;
+    replace_photo(call, files.core.fit_avatar(call.caller, part.content.clone()).await?).await
 }
 
 pub(super) async fn replace_photo(call: &Call<'_>, image: Bytes) -> Result<Value, Error> {

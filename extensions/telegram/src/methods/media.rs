@@ -2,16 +2,17 @@
 
 use futures_util::FutureExt;
 use serde_json::{Value, json};
+use stentor_engine::text::Text;
 use stentor_files::inspect::BY_CONTENT;
 use stentor_gateway::extension::Upload;
 use stentor_proto::{
     method::files,
     reason::Reason,
-    v1::{CopyFileRequest, File, FileKind, GetFilesRequest},
+    v1::{CopyFileRequest, File, FileKind, GetFilesRequest, TextEntity},
 };
 
 use super::sends::{of_text, post, post_one};
-use crate::{Call, Error, Params, call::Chat, ids, keyboards, options};
+use crate::{Call, Error, Params, call::Chat, ids, keyboards, markup, options};
 
 const MAX_FILES: usize = 10;
 const MAX_PHOTO_DOWNLOAD_BYTES: usize = 5 * 1024 * 1024;
@@ -86,12 +87,30 @@ pub(super) async fn input_media(call: &Call<'_>, chat: &Chat, item: &Params) -> 
     file(call, chat, (item, "media"), kind).await
 }
 
-/// An album is one message, which has the first caption.
+/// The distinct captions of an album's items, each on its own lines.
+async fn album_caption(call: &Call<'_>, items: &[Params]) -> Result<Text, Error> {
+    let (mut all, mut seen) = (Text::default(), Vec::new());
+    for item in items {
+        let caption = call.text(item, "caption").await?;
+        if !caption.body.is_empty() && !seen.contains(&caption) {
+            all.push_line(&caption.body);
+            let shift = (all.body.len() - caption.body.len()) as u32;
+            all.entities.extend(caption.entities.iter().map(|it| TextEntity { start: it.start + shift, ..it.clone() }));
+            seen.push(caption);
+        }
+    }
+    all.fit(markup::RESERVED_BYTES);
+    Ok(all)
+}
+
+/// An album is one message.
 pub(super) async fn send_group(call: &Call<'_>) -> Result<Value, Error> {
     let items: Vec<_> = call.params.list("media", MAX_FILES)?.into_iter().map(Params::of).collect();
     items.iter().try_for_each(options::check)?;
-    let captioned = items.iter().find(|item| !item.text("caption").is_empty()).or(items.first());
-    let caption = call.text(captioned.ok_or_else(|| Error::bad("media is empty"))?, "caption").await?;
+    if items.is_empty() {
+        return Err(Error::bad("media is empty"));
+    }
+    let caption = album_caption(call, &items).await?;
     let (chat, mut files) = (call.chat().await?, Vec::new());
     for item in &items {
         files.push(input_media(call, &chat, item).await?);

@@ -39,10 +39,21 @@ fn field_of(call: &Call<'_>, text: &str) -> Option<String> {
     }
 }
 
+/// The field for the end of a text that one field cannot hold. A description has up to 512 characters.
+fn continuation(field: &str) -> String {
+    format!("{field}+")
+}
+
 pub(super) async fn set_text(call: &Call<'_>, text: &str) -> Result<Value, Error> {
-    let value = prefix(&call.params.text(text), MAX_FIELD_BYTES).to_owned();
+    let value = call.params.text(text);
     let profile = match field_of(call, text) {
-        Some(field) => Profile { fields: [(field, value)].into(), ..Profile::default() },
+        Some(field) => {
+            let (start, rest) = value.split_at(prefix(&value, MAX_FIELD_BYTES).len());
+            Profile {
+                fields: [(continuation(&field), rest.into()), (field, start.into())].into(),
+                ..Profile::default()
+            }
+        }
         None => Profile { name: Some(value), ..Profile::default() },
     };
     update(call, profile).await
@@ -50,8 +61,11 @@ pub(super) async fn set_text(call: &Call<'_>, text: &str) -> Result<Value, Error
 
 pub(super) async fn get_text(call: &Call<'_>, text: &str) -> Result<Value, Error> {
     let Profile { name, mut fields, .. } = profile(call).await?;
-    let value = field_of(call, text).map_or(name, |field| fields.remove(&field));
-    Ok(json!({text: value.unwrap_or_default()}))
+    let value = match field_of(call, text) {
+        Some(field) => [&field, &continuation(&field)].into_iter().filter_map(|field| fields.remove(field)).collect(),
+        None => name.unwrap_or_default(),
+    };
+    Ok(json!({text: value}))
 }
 
 /// The direct conversation of `chat_id` with its menu button, if the call names one.

@@ -9,6 +9,7 @@ use crate::{
     jid::Target,
     profiles,
     session::Session,
+    upload,
     xml::Element,
 };
 
@@ -49,7 +50,7 @@ async fn set(session: &Session, vcard: &Element) -> Result<(), StanzaError> {
     let encoded: String = encoded.unwrap_or_default().split_ascii_whitespace().collect();
     let image = STANDARD.decode(encoded).map_err(|_| StanzaError::bad_request("BINVAL is not base64"))?;
     let profile = profiles::current(session, session.user.as_str()).await?;
-    profiles::set_avatar(session, image).await?;
+    profiles::set_avatar(session, upload::fit_avatar(session, image.into()).await?).await?;
     // Both fields show the name, so the one that differs is the one that the user has edited.
     let names = ["FN", "NICKNAME"].map(|field| vcard.child(field, VCARD).map(Element::text).unwrap_or_default());
     let names: Vec<&str> = names.iter().map(|name| name.trim()).filter(|name| !name.is_empty()).collect();

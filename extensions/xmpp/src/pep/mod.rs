@@ -5,8 +5,7 @@ mod notifications;
 mod options;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use stentor_engine::avatar::MAX_BYTES;
-use stentor_proto::reason::Reason;
+use bytes::Bytes;
 
 pub(crate) use self::notifications::{
     State, capabilities_came, emit, follow_contacts, note_new_device, presence_sent, refresh, wants_photos,
@@ -19,6 +18,7 @@ use crate::{
     profiles::{self, Photo},
     rooms::bookmarks,
     session::Session,
+    upload,
     xml::Element,
 };
 
@@ -158,26 +158,25 @@ async fn publish(session: &Session, node: Node, request: &Element) -> Result<Str
     if node == Node::Data {
         let encoded: String = payload("data", DATA)?.text().split_ascii_whitespace().collect();
         let image = STANDARD.decode(encoded).map_err(|_| StanzaError::bad_request("the image is not base64"))?;
-        Reason::BadAvatar.at_most("image", image.len(), MAX_BYTES, "bytes")?;
         let id = profiles::sha1(&image);
-        session.pep.lock().image = image;
+        let image = upload::fit_avatar(session, image.into()).await?;
+        session.pep.lock().image = Some((image, id.clone()));
         return Ok(id);
     }
     let ids: Vec<_> = payload("metadata", METADATA)?.children().filter_map(|info| info.attribute("id")).collect();
     if ids.is_empty() {
-        profiles::set_avatar(session, Vec::new()).await?;
+        profiles::set_avatar(session, Bytes::new()).await?;
         return Ok(CURRENT.into());
     }
     let is_named =
-        |image: &[u8]| !image.is_empty() && ids.iter().any(|id| id.eq_ignore_ascii_case(&profiles::sha1(image)));
-    let mut image = std::mem::take(&mut session.pep.lock().image);
-    if !is_named(&image) {
-        image = profiles::avatar(session, session.user.as_str()).await?.image.into();
+        |(image, sha1): &(Bytes, String)| !image.is_empty() && ids.iter().any(|id| id.eq_ignore_ascii_case(sha1));
+    let mut named = session.pep.lock().image.take().filter(is_named);
+    if named.is_none() {
+        let image = profiles::avatar(session, session.user.as_str()).await?.image;
+        named = Some((image.clone(), profiles::sha1(&image))).filter(is_named);
     }
-    if !is_named(&image) {
-        return Err(StanzaError::new(Condition::NotAcceptable, "publish the image first, under its SHA-1"));
-    }
-    let id = profiles::sha1(&image);
+    let (image, id) =
+        named.ok_or_else(|| StanzaError::new(Condition::NotAcceptable, "publish the image first, under its SHA-1"))?;
     profiles::set_avatar(session, image).await?;
     Ok(id)
 }
@@ -187,6 +186,6 @@ async fn remove(session: &Session, node: Node, request: &Element) -> Result<(), 
     item(session, session.user.as_str(), node, request).await?;
     match node {
         Node::Nick => Ok(profiles::set_name(session, "").await?),
-        _ => Ok(profiles::set_avatar(session, Vec::new()).await?),
+        _ => Ok(profiles::set_avatar(session, Bytes::new()).await?),
     }
 }

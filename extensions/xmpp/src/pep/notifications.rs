@@ -6,6 +6,7 @@ use std::{
     sync::Arc,
 };
 
+use bytes::Bytes;
 use tokio::sync::Notify;
 
 use super::{METADATA, Node, metadata_item, nick_item};
@@ -43,8 +44,8 @@ pub(crate) struct State {
     /// Wakes the task, once that runs.
     wake: Option<Arc<Notify>>,
     needs_notice: bool,
-    /// The published image that has no metadata yet.
-    pub(super) image: Vec<u8>,
+    /// The published image that has no metadata yet, and the SHA-1 that it had before it was scaled down.
+    pub(super) image: Option<(Bytes, String)>,
 }
 
 /// This is the device's first XMPP session.

@@ -93,7 +93,7 @@ async fn change(session: &Session, id: &ConversationId, item: &Element) -> Resul
             Err(StanzaError::new(Condition::Conflict, "you cannot ban yourself"))
         }
         (Some("outcast"), _) => {
-            signals::send_reason(session, id, user.as_str(), &reason, true).await?;
+            signals::send_reason(session, id, user.as_str(), &reason, true).await;
             subject.restrict(Restriction::Ban, false).await
         }
         (Some("none"), _) if user == session.user => leave(session, id).await,
@@ -153,7 +153,7 @@ impl Subject<'_> {
     }
 
     async fn remove(&self, reason: &str) -> Result<(), StanzaError> {
-        signals::send_reason(self.session, self.id, self.user.as_str(), reason, false).await?;
+        signals::send_reason(self.session, self.id, self.user.as_str(), reason, false).await;
         Ok(self.session.call::<RemoveParticipant>(self.request(Role::Unspecified)).await.map(drop)?)
     }
 

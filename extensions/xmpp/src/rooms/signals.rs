@@ -48,28 +48,24 @@ pub(super) fn send_exit(session: &Session, room: &Room, is_error: bool) {
 }
 
 /// Sends the reason ahead of a removal. Only the removed user learns it for a ban, and in a channel.
-pub(super) async fn send_reason(
-    session: &Session,
-    id: &ConversationId,
-    user: &str,
-    reason: &str,
-    is_ban: bool,
-) -> Result<(), v1::Refusal> {
-    let reason: String = reason.chars().take(MAX_REASON_CHARS).collect();
-    session.check_words(&reason)?;
+/// A reason often quotes the offence, so one with a filtered word is dropped and does not stop the removal.
+pub(super) async fn send_reason(session: &Session, id: &ConversationId, user: &str, reason: &str, is_ban: bool) {
+    let mut reason: String = reason.chars().take(MAX_REASON_CHARS).collect();
+    if session.check_words(&reason).is_err() {
+        reason.clear();
+    }
     let is_channel = with_room(session, id, |room| {
         events::expect_removal(room, session.user.as_str(), user).reason.clone_from(&reason);
         room.is_channel
     });
     if reason.is_empty() {
-        return Ok(());
+        return;
     }
     let to_user = if is_ban || is_channel != Some(false) { user.to_owned() } else { String::new() };
     let signal = v1::Signal { to_user, ..signal(id, &json!({ "remove": user, "reason": reason })) };
     if session.call::<messages::Signal>(signal).await.is_ok() {
         session.environment.sleep(HEAD_START_MS).await;
     }
-    Ok(())
 }
 
 /// Any participant can send any signal. One changes only its sender, or a removal that the sender then makes.

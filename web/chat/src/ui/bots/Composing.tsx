@@ -36,7 +36,9 @@ export function StartBar({ pane }: { pane: Pane }): VNode | null {
   if (pane.thread || !room.partner || !room.bots.all.length || !timeline.isLoaded) return null;
   if (timeline.hasOlder || timeline.hasNewer || timeline.events.some(isOwn) || room.outcomes.all.value.length)
     return null;
-  const description = room.chat.people.profile(room.partner)?.fields["stentor.description"] ?? "";
+  const fields = room.chat.people.profile(room.partner)?.fields ?? {};
+  // Word filters check each field alone, so the two must not form one word.
+  const description = [fields["stentor.description"], fields["stentor.description+"]].filter(Boolean).join(" ");
   return (
     <div class="bot-start">
       <span class="quiet">
