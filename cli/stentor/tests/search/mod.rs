@@ -188,9 +188,10 @@ async fn two_nodes_on_real_opensearch() {
     );
     let setup = setup(&[HOLDER, "gateway-2"], &keys).await;
     results_are_right(&setup).await;
-    Box::pin(rebuilds::switches(&setup)).await;
     let index_url = format!("{}/{index}", address("url"));
+    // Before the switches: after those, a node may not know the build yet, and would begin its own.
     Box::pin(opensearch::interrupted_removal(&setup, &index_url)).await;
+    Box::pin(rebuilds::switches(&setup)).await;
     Box::pin(splits::check(&setup, &[HOLDER, "gateway-2"])).await;
     opensearch::request("DELETE", &index_url);
     setup.until_found("admin", "merger", 62).await;
