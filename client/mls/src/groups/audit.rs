@@ -10,7 +10,7 @@ use stentor_proto::{
     v1::{self, EventKind, HiddenReason},
 };
 
-use super::{Env, Group, MAX_DEVICES, is_later_era, is_shut_out};
+use super::{Audit, Env, Group, MAX_DEVICES, is_later_era, is_shut_out};
 use crate::{
     Error, Result,
     context::Context,
@@ -166,7 +166,7 @@ impl Group {
     pub(super) async fn is_clean(&mut self, env: Env<'_>) -> Result<bool> {
         let Env { context, identity } = env;
         let now_ms = context.host.now_ms();
-        if self.memory.audited.as_ref().is_some_and(|(audited_ms, _)| now_ms.abs_diff(*audited_ms) < AUDIT_MS) {
+        if self.memory.audited.as_ref().is_some_and(|audit| now_ms.abs_diff(audit.checked_ms) < AUDIT_MS) {
             return Ok(true);
         }
         let (names, own) = (self.names(context), self.mls.as_ref().map(|mls| mls.own_leaf_index()));
@@ -195,7 +195,7 @@ impl Group {
             }
             users.push(credential.user);
         }
-        self.memory.audited = Some((now_ms, users));
+        self.memory.audited = Some(Audit { checked_ms: now_ms, users, left_out: self.left_out(context) });
         Ok(true)
     }
 

@@ -74,7 +74,7 @@ impl Group {
     /// As [`Self::ready`], and refuses while the key of a verified member has changed.
     pub(super) async fn ready_to_encrypt(&mut self, env: Env<'_>) -> Result<()> {
         self.ready(env).await?;
-        env.identity.check_sendable(self.memory.audited.iter().flat_map(|(_, users)| users).copied())
+        env.identity.check_sendable(self.memory.audited.iter().flat_map(|audit| &audit.users).copied())
     }
 
     /// Whether the device is in the group with its present keys.

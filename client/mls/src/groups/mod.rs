@@ -82,8 +82,8 @@ pub(crate) struct Group {
 /// What a group can lose.
 #[derive(Default)]
 struct Memory {
-    /// When all leaves were last found in order, and their users. A commit or a change of the roster clears it.
-    audited: Option<(u64, Vec<Id>)>,
+    /// A commit or a change of the roster clears it.
+    audited: Option<Audit>,
     /// A commit was merged whose leaves have not been looked at.
     review: bool,
     /// The epoch in which the server was last asked who belongs in the group.
@@ -96,6 +96,15 @@ struct Memory {
     synced_ms: u64,
     /// No attempt to join again is made before this time.
     rejoin_ms: u64,
+}
+
+/// The last check that found all leaves in order.
+struct Audit {
+    checked_ms: u64,
+    /// The users of the other leaves.
+    users: Vec<Id>,
+    /// The participants without a leaf.
+    left_out: Vec<Id>,
 }
 
 impl Group {

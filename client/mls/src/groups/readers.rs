@@ -24,10 +24,14 @@ impl Group {
         self.credentials().map(|credential| reader(&credential.user, &credential.user_key))
     }
 
-    fn left_out(&self, context: &Context) -> Vec<Id> {
+    /// The search visits every leaf, so sends use the result of the last audit.
+    pub(super) fn left_out(&self, context: &Context) -> Vec<Id> {
         #[cfg(test)]
         if crate::planted::is(crate::planted::Bug::ForgetsNewcomer) {
             return Vec::new();
+        }
+        if let Some(audit) = &self.memory.audited {
+            return audit.left_out.clone();
         }
         let inside: HashSet<Id> = self.credentials().map(|credential| credential.user).collect();
         let participants = self.roster.participants.iter().filter(|user| !self.has_departed(context, user));
