@@ -99,7 +99,14 @@ impl Group {
         if !reset && joined && !self.is_due(context) && self.is_clean(env).await? {
             return Ok(());
         }
-        let list = self.consult(env).await?;
+        let (list, position) = (self.consult(env).await?, self.state.position);
+        if list.users.iter().any(|keys| self.has_departed(context, &keys.user)) {
+            // The list can be ahead of the log, and only the event of a user's return asks for new leaves.
+            self.catch_up(env, false).await?;
+            if self.state.position != position {
+                return Ok(());
+            }
+        }
         self.flag(env, &list).await?;
         let candidates = candidates(env, &list);
         let credential = own.credential.credential.serialized_content();

@@ -1,8 +1,9 @@
 //! The ways back into a group: after an invalid commit, a long absence, a lost Welcome or a restore.
 
+use futures_util::FutureExt;
 use stentor_proto::{reason::Reason, v1};
 
-use super::{CHAT, Peer, chat, epoch, group_epoch};
+use super::{CHAT, Peer, chat, epoch, group_epoch, message};
 use crate::{
     pb::WarningKind,
     testing::{Fault, Server, block_on},
@@ -58,6 +59,29 @@ fn a_user_who_was_away_only_for_an_external_commit_misses_nothing() {
     server.state().conversation(CHAT).add("bob");
     ann.send("two");
     assert_eq!(bob.read(), ["one", "two"]);
+}
+
+#[test]
+fn a_user_who_returns_while_a_commit_is_prepared_misses_nothing() {
+    for polls in 0.. {
+        let (server, [ann, bob]) = chat(["ann", "bob"]);
+        ann.send("one");
+        assert_eq!(bob.read(), ["one"]);
+        let laptop = ann.sibling("laptop");
+        server.state().conversation(CHAT).remove("bob");
+        server.state().faults.push(("/Commit", Fault::LoseResponse));
+        laptop.try_send("never").unwrap_err();
+        let mut sending = Box::pin(ann.device.send(message("two")));
+        if (0..polls).any(|_| sending.as_mut().now_or_never().is_some()) {
+            break;
+        }
+        server.state().conversation(CHAT).add("bob");
+        let seq = block_on(sending).unwrap().seq;
+        ann.send("three");
+        let was_back = server.state().conversation(CHAT).was_participant_at("bob", seq);
+        let expected: &[&str] = if was_back { &["one", "two", "three"] } else { &["one", "three"] };
+        assert_eq!(bob.read(), expected, "after {polls} polls");
+    }
 }
 
 #[test]

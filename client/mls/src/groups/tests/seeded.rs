@@ -84,6 +84,7 @@ fn toggle(server: &Server, user: &str) {
 }
 
 fn run(seed: u64) {
+    println!("seed {seed}");
     let (server, peers) = chat(USERS);
     let laptop = peers[0].sibling("laptop");
     let mut actors = Vec::from_iter(peers.into_iter().chain([laptop]).map(Actor::new));
