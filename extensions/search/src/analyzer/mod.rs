@@ -62,6 +62,11 @@ impl Token {
     pub(crate) fn forms(&self) -> impl Iterator<Item = &Token> {
         std::iter::once(self).chain(&self.parts).chain(&self.variants)
     }
+
+    /// The texts of [`Self::forms`].
+    pub(crate) fn into_texts(self) -> impl Iterator<Item = String> {
+        std::iter::once(self.text).chain(self.parts.into_iter().chain(self.variants).map(|form| form.text))
+    }
 }
 
 /// The longest start of a text that has at most `bytes` bytes.
@@ -71,7 +76,8 @@ pub(crate) fn head(text: &str, bytes: usize) -> &str {
 }
 
 fn term(word: &str, end: char) -> String {
-    word.chars().take(MAX_WORD_CHARS).chain([end]).collect()
+    let length = word.char_indices().nth(MAX_WORD_CHARS).map_or(word.len(), |(at, _)| at);
+    [&word[..length], end.encode_utf8(&mut [0; 4])].concat()
 }
 
 pub(crate) fn tokenize(text: &str) -> Vec<Token> {

@@ -121,7 +121,7 @@ impl TokenStream for PrefixStream {
             let Some(text) = self.forms.get(self.form) else {
                 let Some(token) = self.tokens.next() else { return false };
                 self.forms.clear();
-                self.forms.extend(token.forms().map(|form| form.text.clone()));
+                self.forms.extend(token.into_texts());
                 // In this order, a prefix is a repeat only if the previous form has it.
                 self.forms.sort_unstable();
                 self.form = 0;
