@@ -99,8 +99,9 @@ impl Group {
         if !reset && joined && !self.is_due(context) && self.is_clean(env).await? {
             return Ok(());
         }
+        let known: HashSet<String> = self.roster.participants.iter().cloned().collect();
         let (list, position) = (self.consult(env).await?, self.state.position);
-        if list.users.iter().any(|keys| self.has_departed(context, &keys.user)) {
+        if list.users.iter().any(|keys| !known.contains(&keys.user)) {
             // The list can be ahead of the log, and only the event of a user's return asks for new leaves.
             self.catch_up(env, false).await?;
             if self.state.position != position {

@@ -63,24 +63,29 @@ fn a_user_who_was_away_only_for_an_external_commit_misses_nothing() {
 
 #[test]
 fn a_user_who_returns_while_a_commit_is_prepared_misses_nothing() {
-    for polls in 0.. {
-        let (server, [ann, bob]) = chat(["ann", "bob"]);
-        ann.send("one");
-        assert_eq!(bob.read(), ["one"]);
-        let laptop = ann.sibling("laptop");
-        server.state().conversation(CHAT).remove("bob");
-        server.state().faults.push(("/Commit", Fault::LoseResponse));
-        laptop.try_send("never").unwrap_err();
-        let mut sending = Box::pin(ann.device.send(message("two")));
-        if (0..polls).any(|_| sending.as_mut().now_or_never().is_some()) {
-            break;
+    for has_seen_removal in [true, false] {
+        for polls in 0.. {
+            let (server, [ann, bob]) = chat(["ann", "bob"]);
+            ann.send("one");
+            assert_eq!(bob.read(), ["one"]);
+            let laptop = ann.sibling("laptop");
+            server.state().conversation(CHAT).remove("bob");
+            if has_seen_removal {
+                server.state().faults.push(("/Commit", Fault::LoseResponse));
+                laptop.try_send("never").unwrap_err();
+            }
+            let sender = if has_seen_removal { &ann } else { &laptop };
+            let mut sending = Box::pin(sender.device.send(message("two")));
+            if (0..polls).any(|_| sending.as_mut().now_or_never().is_some()) {
+                break;
+            }
+            server.state().conversation(CHAT).add("bob");
+            let seq = block_on(sending).unwrap().seq;
+            sender.send("three");
+            let was_back = server.state().conversation(CHAT).was_participant_at("bob", seq);
+            let expected: &[&str] = if was_back { &["one", "two", "three"] } else { &["one", "three"] };
+            assert_eq!(bob.read(), expected, "{has_seen_removal}, after {polls} polls");
         }
-        server.state().conversation(CHAT).add("bob");
-        let seq = block_on(sending).unwrap().seq;
-        ann.send("three");
-        let was_back = server.state().conversation(CHAT).was_participant_at("bob", seq);
-        let expected: &[&str] = if was_back { &["one", "two", "three"] } else { &["one", "three"] };
-        assert_eq!(bob.read(), expected, "after {polls} polls");
     }
 }
 
