@@ -17,7 +17,7 @@ pub use self::stem::Languages;
 pub(crate) use self::variants::{alternatives, analyze};
 
 /// A shard that another version has indexed is scanned again, in place. It serves searches meanwhile, also those of older nodes,
-/// so a version may only add terms. Any other change needs a new [`FORMAT`](crate::keys::FORMAT).
+/// so a version may not change how a term is spelled. That needs a new [`FORMAT`](crate::keys::FORMAT).
 pub(crate) const VERSION: u32 = 2;
 /// Ends a whole word. It is a separator in texts, so no word contains it.
 pub(crate) const END: char = '_';
@@ -29,6 +29,8 @@ pub(crate) const MAX_WORD_CHARS: usize = 40;
 const MAX_IDENTIFIER_CHARS: usize = 128;
 /// A word that changes more often between letters and digits is a hash, and is not split there.
 const MAX_DIGIT_EDGES: usize = 3;
+/// A hash whose parts would be shorter on average is random text such as base64, and is not split at all.
+const MIN_PART_CHARS: usize = 3;
 /// The rest of a longer text is ignored.
 pub(crate) const MAX_TEXT_BYTES: usize = 64 * 1024;
 /// Compatibility forms can expand to many words, so tokens have a limit of their own.
@@ -204,6 +206,8 @@ impl Splitter {
         if self.digit_edges.len() <= MAX_DIGIT_EDGES {
             self.humps.extend(&self.digit_edges);
             self.humps.sort_unstable();
+        } else if (self.humps.len() + self.digit_edges.len()) * MIN_PART_CHARS > self.chars {
+            self.humps.clear();
         }
         if !self.humps.is_empty() {
             self.humps.insert(0, (0, self.range.start));
