@@ -55,7 +55,8 @@ class Generator:
     def __init__(self, cluster: MeasuredCluster, devices: int, args: argparse.Namespace) -> None:
         command = [str(cluster.binary), "bench", "hold", f"--devices={devices}", f"--group={args.group}", "--json"]
         command += ["--foreground"] * args.foreground
-        self.process = subprocess.Popen(command, env=cluster.env, stdout=subprocess.PIPE, start_new_session=True)
+        # With a session of its own, each generator would get as much CPU as all nodes together (autogroup scheduling).
+        self.process = subprocess.Popen(command, env=cluster.env, stdout=subprocess.PIPE, process_group=0)
         self.devices = devices
         self.counts: Object = {"connected": {}, "lost": {}, "delivered": 0}
         self.reader = threading.Thread(target=self.read, daemon=True)
