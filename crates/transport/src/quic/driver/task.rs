@@ -20,11 +20,15 @@ use super::{
     endpoint::{Routing, Shared},
     timers::NEVER,
 };
+use crate::quic::ids::is_from_new_caller;
 
 /// Batches of datagrams of one poll.
-const TURN_BATCHES: usize = 8;
+pub(super) const TURN_BATCHES: usize = 8;
 /// For how long a socket that reports an error is left alone.
 const PAUSE: Duration = Duration::from_millis(10);
+/// A server whose socket has not been empty for this long ignores new callers, who retransmit. Otherwise their handshakes
+/// would fill the socket, and devices that lose their keepalives there would reconnect too.
+pub(super) const MAX_BACKLOG: Duration = Duration::from_millis(50);
 
 /// A connection, and a datagram for it with its length.
 type Routed = (Arc<Core>, (ConnectionEvent, usize));
@@ -36,6 +40,8 @@ pub(super) struct Task {
     sleep: Pin<Box<Sleep>>,
     /// The socket had an error; until then nothing is received.
     paused: Option<Instant>,
+    /// The start of the first turn that did not empty the socket.
+    backlog_since: Option<Instant>,
     routed: Vec<Routed>,
     due: Vec<u32>,
     turns: Vec<Arc<Core>>,
@@ -46,7 +52,8 @@ impl Task {
     pub(super) fn new(shared: Arc<Shared>, datagram_bytes: usize) -> Self {
         let buffer = vec![0; datagram_bytes * shared.socket.receive_segments() * BATCH_SIZE].into();
         let sleep = Box::pin(tokio::time::sleep_until(shared.began.into()));
-        Self { shared, buffer, sleep, paused: None, routed: Vec::new(), due: Vec::new(), turns: Vec::new() }
+        let (routed, due, turns) = Default::default();
+        Self { shared, buffer, sleep, paused: None, backlog_since: None, routed, due, turns }
     }
 
     /// Receives batch after batch. True if there may be more.
@@ -84,12 +91,16 @@ impl Task {
 
     /// Finds the connection of each datagram in a batch.
     fn route(&mut self, meta: &[RecvMeta], now: Instant) {
-        let Self { shared, buffer, routed, .. } = self;
+        let Self { shared, buffer, routed, backlog_since, .. } = self;
+        let is_overloaded = shared.is_server && backlog_since.is_some_and(|since| now - since > MAX_BACKLOG);
         let room = (buffer.len() / BATCH_SIZE).max(1);
         let (mut strays, mut knocked) = (Vec::new(), false);
         let mut routing = shared.routing.lock();
         for (meta, bytes) in meta.iter().zip(buffer.chunks(room)) {
             for datagram in bytes.get(..meta.len).unwrap_or(bytes).chunks(meta.stride.max(1)) {
+                if is_overloaded && is_from_new_caller(datagram, shared.socket.detours.gateway()) {
+                    continue;
+                }
                 match shared.siblings.get().and_then(|siblings| siblings.owner(datagram)) {
                     Some(owner) => strays.push((owner, meta, datagram)),
                     None => knocked |= route_one(shared, &mut routing, (meta, datagram), now, routed),
@@ -212,6 +223,7 @@ impl Future for Task {
         this.shared.work.lock().awake = true;
         let now = Instant::now();
         let more = this.receive(context, now);
+        this.backlog_since = more.then(|| this.backlog_since.unwrap_or(now));
         this.keep_time(now);
         this.take_turns(context);
         if this.is_done() {

@@ -13,6 +13,7 @@ use tokio::time::timeout;
 use super::{
     Connection, Endpoint, Socket,
     faults::{Faults, Plan},
+    task::{MAX_BACKLOG, TURN_BATCHES},
 };
 use crate::{
     quic::{
@@ -458,4 +459,31 @@ async fn a_device_delays_the_acknowledgement_of_few_bytes_only() {
     }
     assert!(few.unwrap().0 >= Duration::from_millis(90) && few.unwrap().1 <= Duration::from_millis(90), "{few:?}");
     assert!(many.unwrap().1 <= Duration::from_millis(25), "{many:?}");
+}
+
+#[tokio::test]
+async fn a_server_with_a_backlog_ignores_new_callers_until_it_has_caught_up() {
+    let (_dir, server_tls, client_tls) = keys();
+    let (config, server) = server_config(&server_tls, &QuicLimits::default()).unwrap();
+    let first_packet = async || {
+        let sink = tokio::net::UdpSocket::bind(ANY).await.unwrap();
+        let to = sink.local_addr().unwrap();
+        let _call = caller(Faults::default()).connect(client_config(&client_tls).unwrap(), to, SERVER_NAME).unwrap();
+        let mut packet = Vec::with_capacity(2_048);
+        soon(sink.recv_buf(&mut packet)).await.unwrap();
+        (std::net::UdpSocket::bind(ANY).unwrap(), packet)
+    };
+    let (early, ignored, late) = (first_packet().await, first_packet().await, first_packet().await);
+    let (socket, addr) = socket();
+    let send = |(from, packet): &(std::net::UdpSocket, Vec<u8>)| assert!(from.send_to(packet, addr).is_ok());
+    send(&early);
+    (0..TURN_BATCHES * quinn_udp::BATCH_SIZE).for_each(|_| assert!(early.0.send_to(&[0], addr).is_ok()));
+    send(&ignored);
+    let server = Endpoint::new(config, Some(server), socket);
+    let accepting = server.clone();
+    // It blocks the only thread between the driver's first two turns, as many handshakes would.
+    let slow = tokio::spawn(async move { accepting.accept().await.map(|_| std::thread::sleep(2 * MAX_BACKLOG)) });
+    soon(slow).await.unwrap().unwrap();
+    send(&late);
+    assert_eq!(soon(server.accept()).await.unwrap().remote_address(), late.0.local_addr().unwrap());
 }
