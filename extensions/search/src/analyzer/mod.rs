@@ -31,6 +31,8 @@ const MAX_IDENTIFIER_CHARS: usize = 128;
 const MAX_DIGIT_EDGES: usize = 3;
 /// A hash whose parts would be shorter on average is random text such as base64, and is not split at all.
 const MIN_PART_CHARS: usize = 3;
+/// A shorter word can be an identifier such as `x509v3ToPkcs12`.
+const MIN_RANDOM_CHARS: usize = 16;
 /// The rest of a longer text is ignored.
 pub(crate) const MAX_TEXT_BYTES: usize = 64 * 1024;
 /// Compatibility forms can expand to many words, so tokens have a limit of their own.
@@ -203,10 +205,11 @@ impl Splitter {
         }
         let whole = |text: &str| term(text, END);
         let mut token = Token::new(whole(&self.word), self.range.clone());
+        let edges = self.humps.len() + self.digit_edges.len();
         if self.digit_edges.len() <= MAX_DIGIT_EDGES {
             self.humps.extend(&self.digit_edges);
             self.humps.sort_unstable();
-        } else if (self.humps.len() + self.digit_edges.len()) * MIN_PART_CHARS > self.chars {
+        } else if self.chars >= MIN_RANDOM_CHARS && edges * MIN_PART_CHARS > self.chars {
             self.humps.clear();
         }
         if !self.humps.is_empty() {

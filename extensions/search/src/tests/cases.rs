@@ -94,7 +94,7 @@ pub(super) const TABLE: &[(&str, &[&str], &[&str])] = &[
         &["findId", "id_user"],
     ),
     ("key q7Kd9xWz3PbLm1VuRt5", &["q7kd9xwz3pblm1vurt5", "q7Kd*"], &["wz3", "vu"]),
-    ("convertUtf8toUtf16beString", &["convert", "string"], &["16"]),
+    ("convertUtf8toUtf16beString, i18nL10nUtils", &["convert", "string", "utils"], &["16"]),
     ("INV2024 on iPhone15, sha256sum", &["inv", "2024", "iphone", "15", "sha256", "sum"], &["202", "inv15"]),
     ("AbstractSingletonProxyFactoryBeanConfigurationException", &["exception", "ProxyFactoryBean"], &["except"]),
     (
