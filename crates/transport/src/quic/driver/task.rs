@@ -4,6 +4,7 @@
 use std::{
     future::Future,
     io::{self, IoSliceMut},
+    mem,
     pin::Pin,
     sync::Arc,
     task::{Context, Poll},
@@ -26,8 +27,8 @@ use crate::quic::ids::is_from_new_caller;
 pub(super) const TURN_BATCHES: usize = 8;
 /// For how long a socket that reports an error is left alone.
 const PAUSE: Duration = Duration::from_millis(10);
-/// A server whose socket has not been empty for this long ignores new callers, who retransmit. Otherwise their handshakes
-/// would fill the socket, and devices that lose their keepalives there would reconnect too.
+/// A server whose socket has not been empty for this long takes one packet of new callers per turn; the others retransmit.
+/// Otherwise their handshakes would fill the socket, and devices that lose their keepalives there would reconnect too.
 pub(super) const MAX_BACKLOG: Duration = Duration::from_millis(50);
 
 /// A connection, and a datagram for it with its length.
@@ -42,6 +43,8 @@ pub(super) struct Task {
     paused: Option<Instant>,
     /// The start of the first turn that did not empty the socket.
     backlog_since: Option<Instant>,
+    /// This turn has taken a packet of a new caller despite the backlog.
+    has_admitted: bool,
     routed: Vec<Routed>,
     due: Vec<u32>,
     turns: Vec<Arc<Core>>,
@@ -53,7 +56,7 @@ impl Task {
         let buffer = vec![0; datagram_bytes * shared.socket.receive_segments() * BATCH_SIZE].into();
         let sleep = Box::pin(tokio::time::sleep_until(shared.began.into()));
         let (routed, due, turns) = Default::default();
-        Self { shared, buffer, sleep, paused: None, backlog_since: None, routed, due, turns }
+        Self { shared, buffer, sleep, paused: None, backlog_since: None, has_admitted: false, routed, due, turns }
     }
 
     /// Receives batch after batch. True if there may be more.
@@ -61,6 +64,7 @@ impl Task {
         if self.paused.take_if(|until| *until <= now).is_none() && self.paused.is_some() {
             return false;
         }
+        self.has_admitted = false;
         for _ in 0..TURN_BATCHES {
             let mut meta = [RecvMeta::default(); BATCH_SIZE];
             let received = {
@@ -76,6 +80,7 @@ impl Task {
                     let received_at = Instant::now();
                     self.route(meta.get(..count).unwrap_or(&meta), received_at);
                     self.deliver(received_at);
+                    self.backlog_since.take_if(|_| count < BATCH_SIZE);
                 }
                 // Whoever can forge an ICMP message could cause it.
                 Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::ConnectionReset => {}
@@ -91,14 +96,15 @@ impl Task {
 
     /// Finds the connection of each datagram in a batch.
     fn route(&mut self, meta: &[RecvMeta], now: Instant) {
-        let Self { shared, buffer, routed, backlog_since, .. } = self;
+        let Self { shared, buffer, routed, backlog_since, has_admitted, .. } = self;
         let is_overloaded = shared.is_server && backlog_since.is_some_and(|since| now - since > MAX_BACKLOG);
         let room = (buffer.len() / BATCH_SIZE).max(1);
         let (mut strays, mut knocked) = (Vec::new(), false);
         let mut routing = shared.routing.lock();
         for (meta, bytes) in meta.iter().zip(buffer.chunks(room)) {
             for datagram in bytes.get(..meta.len).unwrap_or(bytes).chunks(meta.stride.max(1)) {
-                if is_overloaded && is_from_new_caller(datagram, shared.socket.detours.gateway()) {
+                let is_limited = is_overloaded && is_from_new_caller(datagram, shared.socket.detours.gateway());
+                if is_limited && mem::replace(has_admitted, true) {
                     continue;
                 }
                 match shared.siblings.get().and_then(|siblings| siblings.owner(datagram)) {

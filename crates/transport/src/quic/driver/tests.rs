@@ -462,7 +462,7 @@ async fn a_device_delays_the_acknowledgement_of_few_bytes_only() {
 }
 
 #[tokio::test]
-async fn a_server_with_a_backlog_ignores_new_callers_until_it_has_caught_up() {
+async fn a_server_with_a_backlog_takes_one_new_caller_per_turn() {
     let (_dir, server_tls, client_tls) = keys();
     let (config, server) = server_config(&server_tls, &QuicLimits::default()).unwrap();
     let first_packet = async || {
@@ -473,11 +473,13 @@ async fn a_server_with_a_backlog_ignores_new_callers_until_it_has_caught_up() {
         soon(sink.recv_buf(&mut packet)).await.unwrap();
         (std::net::UdpSocket::bind(ANY).unwrap(), packet)
     };
-    let (early, ignored, late) = (first_packet().await, first_packet().await, first_packet().await);
+    let (early, admitted) = (first_packet().await, first_packet().await);
+    let (ignored, late) = (first_packet().await, first_packet().await);
     let (socket, addr) = socket();
     let send = |(from, packet): &(std::net::UdpSocket, Vec<u8>)| assert!(from.send_to(packet, addr).is_ok());
     send(&early);
     (0..TURN_BATCHES * quinn_udp::BATCH_SIZE).for_each(|_| assert!(early.0.send_to(&[0], addr).is_ok()));
+    send(&admitted);
     send(&ignored);
     let server = Endpoint::new(config, Some(server), socket);
     let accepting = server.clone();
@@ -485,5 +487,7 @@ async fn a_server_with_a_backlog_ignores_new_callers_until_it_has_caught_up() {
     let slow = tokio::spawn(async move { accepting.accept().await.map(|_| std::thread::sleep(2 * MAX_BACKLOG)) });
     soon(slow).await.unwrap().unwrap();
     send(&late);
-    assert_eq!(soon(server.accept()).await.unwrap().remote_address(), late.0.local_addr().unwrap());
+    for (from, _) in [admitted, late] {
+        assert_eq!(soon(server.accept()).await.unwrap().remote_address(), from.local_addr().unwrap());
+    }
 }
