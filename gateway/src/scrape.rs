@@ -4,6 +4,7 @@ use std::{fmt, sync::Arc};
 
 use stentor_engine::limits;
 use stentor_telemetry::Figures;
+use stentor_transport::quic;
 
 use crate::core::Core;
 
@@ -21,6 +22,8 @@ fn figures(core: &Core, out: &mut Figures<'_>) -> fmt::Result {
     core.services.memory.figures("gateway", out)?;
     let help = "The most connections that devices may have here.";
     out.gauge("stentor_gateway_connections_limit", help, core.config.limits.max_connections() as u64)?;
+    let help = "New QUIC connections that were dropped because they had waited 1 s for their handshake.";
+    out.counter("stentor_gateway_expired_handshakes", help, quic::expired_callers())?;
     let queues = [
         ("proposals", core.waiting_bytes(), limits::PIPE_BYTES),
         ("brokers", core.links.queue_bytes(), limits::LINK_QUEUE_BYTES),

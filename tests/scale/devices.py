@@ -2,7 +2,7 @@
 """Connects many idle devices, measures their cost, and kills one gateway. docs/performance.md has the method.
 
 Progress goes to stderr, and tables and one line of JSON to stdout. The exit code is 1 if an idle device loses its
-connection, a device does not return in time, or one misses the last message.
+connection, the kill disconnects other devices too, a device does not return in time, or one misses the last message.
 """
 
 import argparse
@@ -33,6 +33,8 @@ BYTES_PER_DEVICE = 120_000
 # Connecting fails when no further device has connected for this long.
 STALL_S = 300
 LOG_EVERY_S = 10
+THROTTLE_PERIOD_S = 0.04
+SURVIVOR_SHARE_HELP = "the share of the time in which the other gateways may run after the kill, as under a CPU limit"
 
 
 def options() -> argparse.Namespace:
@@ -45,6 +47,7 @@ def options() -> argparse.Namespace:
     add("--foreground", action="store_true", help="devices ping every second, and detect a dead gateway within 3 s")
     add("--seconds", type=positive, default=20, metavar="S", help="how long the idle CPU is measured")
     add("--within", type=positive, default=180, metavar="S", help="the deadline for all devices to return")
+    add("--survivor-share", type=int, choices=range(1, 101), default=100, metavar="PERCENT", help=SURVIVOR_SHARE_HELP)
     add("--dir", type=Path, default=tempfile.gettempdir(), help="where the temporary cluster goes; not in memory")
     return parser.parse_args()
 
@@ -160,6 +163,27 @@ def idle(
     ]
 
 
+@contextmanager
+def throttled(pids: list[int], percent: int) -> Iterator[None]:
+    """Stops the processes for a part of each period. Unlike a cgroup, this needs no root."""
+    done = threading.Event()
+
+    def throttle() -> None:
+        while percent < 100 and not done.is_set():
+            for number, share in ((signal.SIGSTOP, 100 - percent), (signal.SIGCONT, percent)):
+                for pid in pids:
+                    os.kill(pid, number)
+                time.sleep(THROTTLE_PERIOD_S * share / 100)
+
+    thread = threading.Thread(target=throttle)
+    thread.start()
+    try:
+        yield
+    finally:
+        done.set()
+        thread.join()
+
+
 def kill_gateway(args: argparse.Namespace, cluster: MeasuredCluster, devices: Devices) -> list[Row]:
     moving, lost, dropped = devices.sum("connected")[VICTIM], devices.sum("lost").total(), dropped_datagrams()
     log(f"killing {VICTIM} with {moving:,} devices")
@@ -182,7 +206,7 @@ def kill_gateway(args: argparse.Namespace, cluster: MeasuredCluster, devices: De
     rows[-1].most = args.within
     return [
         *rows,
-        Row("further connections lost meanwhile", devices.sum("lost").total() - lost - moving),
+        Row("further connections lost meanwhile", devices.sum("lost").total() - lost - moving, most=moving // 100),
         Row("datagrams that the kernel dropped meanwhile", dropped_datagrams() - dropped),
     ]
 
@@ -208,7 +232,8 @@ def run(args: argparse.Namespace, folder: Path, results: Results) -> None:
             cluster.settle(checkpointed=False)
             rows = idle(args, devices, groups | {"load generators": devices.pids()}, empty)
             results.table(f"{args.devices:,} devices on {args.gateways} gateways", [setup, *rows])
-            results.table("one gateway is killed", kill_gateway(args, cluster, devices))
+            with throttled(groups["gateways"][1:], args.survivor_share):
+                results.table("one gateway is killed", kill_gateway(args, cluster, devices))
             began = time.monotonic()
             for generator in devices.generators:
                 generator.process.send_signal(signal.SIGTERM)

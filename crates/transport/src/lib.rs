@@ -32,6 +32,7 @@ cfg_if::cfg_if! {
         pub mod idle;
         pub mod line;
         pub mod lists;
+        mod pacer;
         pub mod rtc;
         mod sealed;
         pub mod tcp;

@@ -69,11 +69,6 @@ impl Detours {
         let _ = self.neighbours.set(neighbours);
     }
 
-    /// The number of this gateway.
-    pub(super) fn gateway(&self) -> u32 {
-        self.own
-    }
-
     /// A packet has come. True: it was another gateway's, and is there.
     pub(super) fn take(&self, from: SocketAddr, packet: &[u8]) -> bool {
         let Some(neighbours) = self.neighbours.get() else { return false };

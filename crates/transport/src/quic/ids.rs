@@ -33,12 +33,6 @@ pub(super) fn driver_of(packet: &[u8], gateway: u32) -> Option<u8> {
     packet.get(1 + NUMBER_BYTES).copied().filter(|_| gateway_of(packet) == Some(gateway))
 }
 
-/// Whether a packet is among the first of a handshake: its destination is an id that the device has chosen.
-pub(super) fn is_from_new_caller(packet: &[u8], gateway: u32) -> bool {
-    let [first, _, _, _, _, length, id @ ..] = packet else { return false };
-    first & LONG_HEADER != 0 && !(usize::from(*length) == ID_BYTES && id.starts_with(&gateway.to_be_bytes()))
-}
-
 /// All ids with the gateway's number are taken for possibly ours, unlike quinn's own, whose random key would make a restarted
 /// gateway silent towards its old connections.
 pub(super) struct GatewayIds {
@@ -80,14 +74,5 @@ mod tests {
         assert_eq!(gateway_of(&[]), None);
         assert_eq!(driver_of(&packet(0x40), gateway), Some(7));
         assert_eq!((driver_of(&packet(0x40), !gateway), driver_of(&packet(0xc0), gateway)), (None, None));
-    }
-
-    #[test]
-    fn a_new_caller_has_no_id_of_the_gateway() {
-        let id = GatewayIds { gateway: 5, driver: 0 }.generate_cid();
-        let long = |id: &[u8]| [&[0xc0, 0, 0, 0, 1, id.len() as u8][..], id, b"sealed"].concat();
-        assert!(is_from_new_caller(&long(&[9; 20]), 5) && is_from_new_caller(&long(&id), 6));
-        assert!(!is_from_new_caller(&long(&id), 5));
-        assert!(!is_from_new_caller(&[&[0x40][..], &[9; 20]].concat(), 5) && !is_from_new_caller(&[0xc0], 5));
     }
 }

@@ -5,7 +5,7 @@ use std::{
     net::SocketAddr,
     sync::{
         Arc,
-        atomic::{AtomicUsize, Ordering},
+        atomic::{AtomicU64, AtomicUsize, Ordering},
     },
     time::Duration,
 };
@@ -25,7 +25,7 @@ use super::{
     ids::GatewayIds,
     rare_acknowledgements,
 };
-use crate::{bind, sim, tls::ServerTls};
+use crate::{bind, pacer::Pacer, sim, tls::ServerTls};
 
 /// What connections may cost the listener. The defaults are the measured ones (docs/internals/decisions.md).
 #[derive(Debug, Clone)]
@@ -48,9 +48,19 @@ pub struct QuicLimits {
 
 /// Their index must fit one byte of a connection id.
 const MAX_DRIVERS: usize = 64;
-/// Callers that wait to be accepted, and the bytes of their further packets: quinn-proto's limits, for all drivers together.
-const WAITING_CALLERS: usize = 1 << 16;
+/// Callers that wait at one driver. The packets of further ones are dropped before any key is derived.
+const WAITING_CALLERS: usize = 1_024;
+/// The bytes of the further packets of waiting callers, for all drivers together.
 const WAITING_BYTES: u64 = 100 << 20;
+/// A caller that has waited longer is dropped, and retransmits. Otherwise the handshakes would go to devices that have timed out.
+pub(super) const MAX_CALLER_WAIT: Duration = Duration::from_secs(1);
+
+static EXPIRED_CALLERS: AtomicU64 = AtomicU64::new(0);
+
+/// The callers that this process has dropped because they had waited too long for their handshake.
+pub fn expired_callers() -> u64 {
+    EXPIRED_CALLERS.load(Ordering::Relaxed)
+}
 
 impl Default for QuicLimits {
     fn default() -> Self {
@@ -82,6 +92,7 @@ struct Wire {
     addr: SocketAddr,
     limits: QuicLimits,
     handshakes: Arc<AtomicUsize>,
+    pacer: Pacer,
 }
 
 impl QuicListener {
@@ -106,14 +117,14 @@ impl QuicListener {
         let (_, mut server) = server_config(tls, &limits).map_err(std::io::Error::other)?;
         server.crypto = Arc::new(handshakes);
         let count = sockets.len().max(1);
-        server.max_incoming(WAITING_CALLERS / count).incoming_buffer_size_total(WAITING_BYTES / count as u64);
+        server.max_incoming(WAITING_CALLERS).incoming_buffer_size_total(WAITING_BYTES / count as u64);
         let detours = Detours::of(limits.gateway);
         let start = |(socket, driver): (Socket, u8)| {
             let config = endpoint_config(tls, limits.gateway, driver);
             Endpoint::new(config, Some(server.clone()), socket.with_detours(detours.sibling()))
         };
         let drivers = Drivers::new(limits.gateway, sockets.into_iter().zip(0..).map(start).collect());
-        Ok(Self(Inner::Wire(Wire { drivers, addr, limits, handshakes: Arc::default() })))
+        Ok(Self(Inner::Wire(Wire { drivers, addr, limits, handshakes: Arc::default(), pacer: Pacer::default() })))
     }
 
     pub(crate) fn simulated(listener: sim::QuicListener) -> Self {
@@ -196,8 +207,13 @@ impl QuicListener {
 
 impl Wire {
     async fn accept(&self) -> Option<Unproven> {
+        self.pacer.pace().await;
         loop {
             let incoming = self.drivers.accept().await?;
+            if incoming.received_at.elapsed() > MAX_CALLER_WAIT {
+                EXPIRED_CALLERS.fetch_add(1, Ordering::Relaxed);
+                continue;
+            }
             if self.drivers.open_connections() >= self.limits.max_connections {
                 incoming.refuse();
                 continue;

@@ -28,7 +28,7 @@ cfg_if::cfg_if! {
         mod padding;
         pub mod webtransport;
 
-        pub use listener::{QuicIncoming, QuicLimits, QuicListener, server_config};
+        pub use listener::{QuicIncoming, QuicLimits, QuicListener, expired_callers, server_config};
     }
 }
 

@@ -67,7 +67,8 @@ pub(super) struct Routing {
 /// The callers that wait to be accepted.
 #[derive(Default)]
 pub(super) struct Callers {
-    pub(super) waiting: VecDeque<quinn_proto::Incoming>,
+    /// With the time of each one's first packet.
+    pub(super) waiting: VecDeque<(quinn_proto::Incoming, Instant)>,
     is_closed: bool,
 }
 
@@ -189,7 +190,7 @@ impl Shared {
         let connections = mem::take(&mut routing.connections);
         self.open.store(0, Ordering::Release);
         let incoming = mem::take(&mut self.callers.lock().waiting);
-        incoming.into_iter().for_each(|incoming| routing.proto.ignore(incoming));
+        incoming.into_iter().for_each(|(incoming, _)| routing.proto.ignore(incoming));
         drop(routing);
         let mut work = self.work.lock();
         let queued = (mem::take(&mut work.ready), mem::take(&mut work.blocked));
@@ -270,9 +271,10 @@ impl Endpoint {
                 if self.0.is_lost() {
                     return None;
                 }
-                if let Some(proto) = callers.waiting.pop_front() {
+                if let Some((proto, received_at)) = callers.waiting.pop_front() {
                     let (from, proven) = (proto.remote_address(), proto.remote_address_validated());
-                    return Some(Incoming { from, proven, proto: Some(proto.into()), endpoint: self.clone() });
+                    let (proto, endpoint) = (Some(proto.into()), self.clone());
+                    return Some(Incoming { from, proven, received_at, proto, endpoint });
                 }
                 if callers.is_closed {
                     return None;
@@ -373,6 +375,7 @@ impl fmt::Debug for Endpoint {
 pub(in crate::quic) struct Incoming {
     from: SocketAddr,
     proven: bool,
+    pub(in crate::quic) received_at: Instant,
     /// Boxed: it would be most of the memory of the task that holds it, to the end of the session.
     proto: Option<Box<quinn_proto::Incoming>>,
     /// Keeps the task until he is answered.

@@ -4,7 +4,6 @@
 use std::{
     future::Future,
     io::{self, IoSliceMut},
-    mem,
     pin::Pin,
     sync::Arc,
     task::{Context, Poll},
@@ -21,15 +20,11 @@ use super::{
     endpoint::{Routing, Shared},
     timers::NEVER,
 };
-use crate::quic::ids::is_from_new_caller;
 
 /// Batches of datagrams of one poll.
-pub(super) const TURN_BATCHES: usize = 8;
+const TURN_BATCHES: usize = 8;
 /// For how long a socket that reports an error is left alone.
 const PAUSE: Duration = Duration::from_millis(10);
-/// A server whose socket has not been empty for this long takes one packet of new callers per turn; the others retransmit.
-/// Otherwise their handshakes would fill the socket, and devices that lose their keepalives there would reconnect too.
-pub(super) const MAX_BACKLOG: Duration = Duration::from_millis(50);
 
 /// A connection, and a datagram for it with its length.
 type Routed = (Arc<Core>, (ConnectionEvent, usize));
@@ -41,10 +36,6 @@ pub(super) struct Task {
     sleep: Pin<Box<Sleep>>,
     /// The socket had an error; until then nothing is received.
     paused: Option<Instant>,
-    /// The start of the first turn that did not empty the socket.
-    backlog_since: Option<Instant>,
-    /// This turn has taken a packet of a new caller despite the backlog.
-    has_admitted: bool,
     routed: Vec<Routed>,
     due: Vec<u32>,
     turns: Vec<Arc<Core>>,
@@ -55,8 +46,7 @@ impl Task {
     pub(super) fn new(shared: Arc<Shared>, datagram_bytes: usize) -> Self {
         let buffer = vec![0; datagram_bytes * shared.socket.receive_segments() * BATCH_SIZE].into();
         let sleep = Box::pin(tokio::time::sleep_until(shared.began.into()));
-        let (routed, due, turns) = Default::default();
-        Self { shared, buffer, sleep, paused: None, backlog_since: None, has_admitted: false, routed, due, turns }
+        Self { shared, buffer, sleep, paused: None, routed: Vec::new(), due: Vec::new(), turns: Vec::new() }
     }
 
     /// Receives batch after batch. True if there may be more.
@@ -64,7 +54,6 @@ impl Task {
         if self.paused.take_if(|until| *until <= now).is_none() && self.paused.is_some() {
             return false;
         }
-        self.has_admitted = false;
         for _ in 0..TURN_BATCHES {
             let mut meta = [RecvMeta::default(); BATCH_SIZE];
             let received = {
@@ -80,7 +69,6 @@ impl Task {
                     let received_at = Instant::now();
                     self.route(meta.get(..count).unwrap_or(&meta), received_at);
                     self.deliver(received_at);
-                    self.backlog_since.take_if(|_| count < BATCH_SIZE);
                 }
                 // Whoever can forge an ICMP message could cause it.
                 Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::ConnectionReset => {}
@@ -96,17 +84,12 @@ impl Task {
 
     /// Finds the connection of each datagram in a batch.
     fn route(&mut self, meta: &[RecvMeta], now: Instant) {
-        let Self { shared, buffer, routed, backlog_since, has_admitted, .. } = self;
-        let is_overloaded = shared.is_server && backlog_since.is_some_and(|since| now - since > MAX_BACKLOG);
+        let Self { shared, buffer, routed, .. } = self;
         let room = (buffer.len() / BATCH_SIZE).max(1);
         let (mut strays, mut knocked) = (Vec::new(), false);
         let mut routing = shared.routing.lock();
         for (meta, bytes) in meta.iter().zip(buffer.chunks(room)) {
             for datagram in bytes.get(..meta.len).unwrap_or(bytes).chunks(meta.stride.max(1)) {
-                let is_limited = is_overloaded && is_from_new_caller(datagram, shared.socket.detours.gateway());
-                if is_limited && mem::replace(has_admitted, true) {
-                    continue;
-                }
                 match shared.siblings.get().and_then(|siblings| siblings.owner(datagram)) {
                     Some(owner) => strays.push((owner, meta, datagram)),
                     None => knocked |= route_one(shared, &mut routing, (meta, datagram), now, routed),
@@ -210,7 +193,7 @@ fn route_one(
             shared.respond(&transmit, &response);
         }
         Some(DatagramEvent::NewConnection(incoming)) => {
-            shared.callers.lock().waiting.push_back(incoming);
+            shared.callers.lock().waiting.push_back((incoming, now));
             return true;
         }
         Some(DatagramEvent::Response(transmit)) => shared.respond(&transmit, &response),
@@ -229,7 +212,6 @@ impl Future for Task {
         this.shared.work.lock().awake = true;
         let now = Instant::now();
         let more = this.receive(context, now);
-        this.backlog_since = more.then(|| this.backlog_since.unwrap_or(now));
         this.keep_time(now);
         this.take_turns(context);
         if this.is_done() {

@@ -13,13 +13,14 @@ use tokio::time::timeout;
 use super::{
     Connection, Endpoint, Socket,
     faults::{Faults, Plan},
-    task::{MAX_BACKLOG, TURN_BATCHES},
 };
 use crate::{
     quic::{
         FrameReader, QuicConnection, QuicError, QuicLimits, QuicListener, WriteError,
         client::client_config,
-        connect, server_config,
+        connect, expired_callers,
+        listener::MAX_CALLER_WAIT,
+        server_config,
         tests::{ANY, KIND, frame, keys, listening, pair},
     },
     tls::{ClientTls, SERVER_NAME, ServerTls},
@@ -461,33 +462,57 @@ async fn a_device_delays_the_acknowledgement_of_few_bytes_only() {
     assert!(many.unwrap().1 <= Duration::from_millis(25), "{many:?}");
 }
 
+/// The first packet of a new connection, with a socket to send it from.
+async fn first_packet(tls: &ClientTls) -> (std::net::UdpSocket, Vec<u8>) {
+    let sink = tokio::net::UdpSocket::bind(ANY).await.unwrap();
+    let to = sink.local_addr().unwrap();
+    let _call = caller(Faults::default()).connect(client_config(tls).unwrap(), to, SERVER_NAME).unwrap();
+    let mut packet = Vec::with_capacity(2_048);
+    soon(sink.recv_buf(&mut packet)).await.unwrap();
+    (std::net::UdpSocket::bind(ANY).unwrap(), packet)
+}
+
 #[tokio::test]
-async fn a_server_with_a_backlog_takes_one_new_caller_per_turn() {
-    let (_dir, server_tls, client_tls) = keys();
-    let (config, server) = server_config(&server_tls, &QuicLimits::default()).unwrap();
-    let first_packet = async || {
-        let sink = tokio::net::UdpSocket::bind(ANY).await.unwrap();
-        let to = sink.local_addr().unwrap();
-        let _call = caller(Faults::default()).connect(client_config(&client_tls).unwrap(), to, SERVER_NAME).unwrap();
-        let mut packet = Vec::with_capacity(2_048);
-        soon(sink.recv_buf(&mut packet)).await.unwrap();
-        (std::net::UdpSocket::bind(ANY).unwrap(), packet)
-    };
-    let (early, admitted) = (first_packet().await, first_packet().await);
-    let (ignored, late) = (first_packet().await, first_packet().await);
-    let (socket, addr) = socket();
-    let send = |(from, packet): &(std::net::UdpSocket, Vec<u8>)| assert!(from.send_to(packet, addr).is_ok());
-    send(&early);
-    (0..TURN_BATCHES * quinn_udp::BATCH_SIZE).for_each(|_| assert!(early.0.send_to(&[0], addr).is_ok()));
-    send(&admitted);
-    send(&ignored);
-    let server = Endpoint::new(config, Some(server), socket);
-    let accepting = server.clone();
-    // It blocks the only thread between the driver's first two turns, as many handshakes would.
-    let slow = tokio::spawn(async move { accepting.accept().await.map(|_| std::thread::sleep(2 * MAX_BACKLOG)) });
-    soon(slow).await.unwrap().unwrap();
-    send(&late);
-    for (from, _) in [admitted, late] {
-        assert_eq!(soon(server.accept()).await.unwrap().remote_address(), from.local_addr().unwrap());
+async fn a_burst_of_new_callers_does_not_delay_an_established_connection() {
+    let (_dir, listener, tls) = listening(QuicLimits::default());
+    let (server, client) = pair(&listener, &tls).await;
+    let (mut writer, _reader) = client.open().await.unwrap();
+    writer.write(&mut [frame(1, 0)]).await.unwrap();
+    let (_writer, mut reader) = soon(server.accept_stream()).await.unwrap();
+    soon(reader.next()).await.unwrap().unwrap();
+    let mut burst = Vec::new();
+    for _ in 0..50 {
+        burst.push(first_packet(&tls).await);
     }
+    burst.iter().for_each(|(from, packet)| assert!(from.send_to(packet, listener.local_addr()).is_ok()));
+    soon(listener.accept()).await.unwrap();
+    writer.write(&mut [frame(1, 0)]).await.unwrap();
+    let accept_many = async {
+        for _ in 0..25 {
+            listener.accept().await.unwrap();
+        }
+    };
+    tokio::select! {
+        biased;
+        frame = reader.next() => assert!(frame.unwrap().is_some()),
+        () = soon(accept_many) => panic!("the frame has waited for 25 handshakes"),
+    }
+}
+
+#[tokio::test]
+async fn a_caller_that_has_waited_too_long_is_dropped_and_can_retransmit() {
+    let (_dir, listener, tls) = listening(QuicLimits::default());
+    let (first, expired, next) = (first_packet(&tls).await, first_packet(&tls).await, first_packet(&tls).await);
+    let send = |(from, packet): &(std::net::UdpSocket, Vec<u8>)| from.send_to(packet, listener.local_addr()).unwrap();
+    let accepted = async || soon(listener.accept()).await.unwrap().remote_address();
+    send(&first);
+    send(&expired);
+    assert_eq!(accepted().await, first.0.local_addr().unwrap());
+    tokio::time::sleep(MAX_CALLER_WAIT).await;
+    let before = expired_callers();
+    for caller in [next, expired] {
+        send(&caller);
+        assert_eq!(accepted().await, caller.0.local_addr().unwrap());
+    }
+    assert!(expired_callers() > before);
 }
