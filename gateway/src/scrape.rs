@@ -22,7 +22,7 @@ fn figures(core: &Core, out: &mut Figures<'_>) -> fmt::Result {
     core.services.memory.figures("gateway", out)?;
     let help = "The most connections that devices may have here.";
     out.gauge("stentor_gateway_connections_limit", help, core.config.limits.max_connections() as u64)?;
-    let help = "New QUIC connections that were dropped because they had waited 1 s for their handshake.";
+    let help = "New QUIC connections that were dropped because they had waited too long for their handshake.";
     out.counter("stentor_gateway_expired_handshakes", help, quic::expired_callers())?;
     let queues = [
         ("proposals", core.waiting_bytes(), limits::PIPE_BYTES),

@@ -2,7 +2,8 @@
 """Connects many idle devices, measures their cost, and kills one gateway. docs/performance.md has the method.
 
 Progress goes to stderr, and tables and one line of JSON to stdout. The exit code is 1 if an idle device loses its
-connection, the kill disconnects other devices too, a device does not return in time, or one misses the last message.
+connection, a device does not return in time, or one misses the last message. It is also 1 if the further connections
+that are lost after the kill exceed 1 % of the killed gateway's.
 """
 
 import argparse
@@ -172,7 +173,8 @@ def throttled(pids: list[int], percent: int) -> Iterator[None]:
         while percent < 100 and not done.is_set():
             for number, share in ((signal.SIGSTOP, 100 - percent), (signal.SIGCONT, percent)):
                 for pid in pids:
-                    os.kill(pid, number)
+                    with suppress(ProcessLookupError):
+                        os.kill(pid, number)
                 time.sleep(THROTTLE_PERIOD_S * share / 100)
 
     thread = threading.Thread(target=throttle)

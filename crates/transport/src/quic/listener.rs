@@ -52,8 +52,11 @@ const MAX_DRIVERS: usize = 64;
 const WAITING_CALLERS: usize = 1_024;
 /// The bytes of the further packets of waiting callers, for all drivers together.
 const WAITING_BYTES: u64 = 100 << 20;
-/// A caller that has waited longer is dropped, and retransmits. Otherwise the handshakes would go to devices that have timed out.
-pub(super) const MAX_CALLER_WAIT: Duration = Duration::from_secs(1);
+/// A caller that has waited longer is dropped, so that the handshakes go to devices that still need them. An SDK adds a WebSocket
+/// after 500 ms, and retransmits after 1 s.
+pub(super) const MAX_CALLER_WAIT: Duration = Duration::from_millis(250);
+/// A caller with fewer behind it is never dropped: it has waited for a pause of the process, and not for a storm.
+pub(super) const LIGHT_LOAD: usize = 64;
 
 static EXPIRED_CALLERS: AtomicU64 = AtomicU64::new(0);
 
@@ -210,7 +213,7 @@ impl Wire {
         self.pacer.pace().await;
         loop {
             let incoming = self.drivers.accept().await?;
-            if incoming.received_at.elapsed() > MAX_CALLER_WAIT {
+            if incoming.callers_behind >= LIGHT_LOAD && incoming.received_at.elapsed() > MAX_CALLER_WAIT {
                 EXPIRED_CALLERS.fetch_add(1, Ordering::Relaxed);
                 continue;
             }

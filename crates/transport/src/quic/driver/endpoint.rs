@@ -273,8 +273,8 @@ impl Endpoint {
                 }
                 if let Some((proto, received_at)) = callers.waiting.pop_front() {
                     let (from, proven) = (proto.remote_address(), proto.remote_address_validated());
-                    let (proto, endpoint) = (Some(proto.into()), self.clone());
-                    return Some(Incoming { from, proven, received_at, proto, endpoint });
+                    let (callers_behind, proto, endpoint) = (callers.waiting.len(), Some(proto.into()), self.clone());
+                    return Some(Incoming { from, proven, received_at, callers_behind, proto, endpoint });
                 }
                 if callers.is_closed {
                     return None;
@@ -376,6 +376,7 @@ pub(in crate::quic) struct Incoming {
     from: SocketAddr,
     proven: bool,
     pub(in crate::quic) received_at: Instant,
+    pub(in crate::quic) callers_behind: usize,
     /// Boxed: it would be most of the memory of the task that holds it, to the end of the session.
     proto: Option<Box<quinn_proto::Incoming>>,
     /// Keeps the task until he is answered.

@@ -19,7 +19,7 @@ use crate::{
         FrameReader, QuicConnection, QuicError, QuicLimits, QuicListener, WriteError,
         client::client_config,
         connect, expired_callers,
-        listener::MAX_CALLER_WAIT,
+        listener::{LIGHT_LOAD, MAX_CALLER_WAIT},
         server_config,
         tests::{ANY, KIND, frame, keys, listening, pair},
     },
@@ -462,14 +462,17 @@ async fn a_device_delays_the_acknowledgement_of_few_bytes_only() {
     assert!(many.unwrap().1 <= Duration::from_millis(25), "{many:?}");
 }
 
-/// The first packet of a new connection, with a socket to send it from.
-async fn first_packet(tls: &ClientTls) -> (std::net::UdpSocket, Vec<u8>) {
-    let sink = tokio::net::UdpSocket::bind(ANY).await.unwrap();
-    let to = sink.local_addr().unwrap();
-    let _call = caller(Faults::default()).connect(client_config(tls).unwrap(), to, SERVER_NAME).unwrap();
-    let mut packet = Vec::with_capacity(2_048);
-    soon(sink.recv_buf(&mut packet)).await.unwrap();
-    (std::net::UdpSocket::bind(ANY).unwrap(), packet)
+/// The first packets of new connections, each with a socket to send it from.
+async fn first_packets(count: usize, tls: &ClientTls) -> Vec<(std::net::UdpSocket, Vec<u8>)> {
+    let mut packets = Vec::new();
+    for _ in 0..count {
+        let (sink, mut packet) = (tokio::net::UdpSocket::bind(ANY).await.unwrap(), Vec::with_capacity(2_048));
+        let to = sink.local_addr().unwrap();
+        let _call = caller(Faults::default()).connect(client_config(tls).unwrap(), to, SERVER_NAME).unwrap();
+        soon(sink.recv_buf(&mut packet)).await.unwrap();
+        packets.push((sink.into_std().unwrap(), packet));
+    }
+    packets
 }
 
 #[tokio::test]
@@ -480,10 +483,7 @@ async fn a_burst_of_new_callers_does_not_delay_an_established_connection() {
     writer.write(&mut [frame(1, 0)]).await.unwrap();
     let (_writer, mut reader) = soon(server.accept_stream()).await.unwrap();
     soon(reader.next()).await.unwrap().unwrap();
-    let mut burst = Vec::new();
-    for _ in 0..50 {
-        burst.push(first_packet(&tls).await);
-    }
+    let burst = first_packets(50, &tls).await;
     burst.iter().for_each(|(from, packet)| assert!(from.send_to(packet, listener.local_addr()).is_ok()));
     soon(listener.accept()).await.unwrap();
     writer.write(&mut [frame(1, 0)]).await.unwrap();
@@ -495,24 +495,28 @@ async fn a_burst_of_new_callers_does_not_delay_an_established_connection() {
     tokio::select! {
         biased;
         frame = reader.next() => assert!(frame.unwrap().is_some()),
-        () = soon(accept_many) => panic!("the frame has waited for 25 handshakes"),
+        () = soon(accept_many) => panic!("the frame has waited for 25 callers"),
     }
 }
 
 #[tokio::test]
-async fn a_caller_that_has_waited_too_long_is_dropped_and_can_retransmit() {
+async fn callers_that_have_waited_too_long_are_dropped_down_to_a_light_load_and_can_retransmit() {
     let (_dir, listener, tls) = listening(QuicLimits::default());
-    let (first, expired, next) = (first_packet(&tls).await, first_packet(&tls).await, first_packet(&tls).await);
-    let send = |(from, packet): &(std::net::UdpSocket, Vec<u8>)| from.send_to(packet, listener.local_addr()).unwrap();
-    let accepted = async || soon(listener.accept()).await.unwrap().remote_address();
-    send(&first);
-    send(&expired);
-    assert_eq!(accepted().await, first.0.local_addr().unwrap());
+    let callers = first_packets(3 + LIGHT_LOAD, &tls).await;
+    let send = |at: usize| assert!(callers[at].0.send_to(&callers[at].1, listener.local_addr()).is_ok());
+    let accept = async || {
+        let from = soon(listener.accept()).await.unwrap().remote_address();
+        callers.iter().position(|(socket, _)| socket.local_addr().unwrap() == from).unwrap()
+    };
+    (0..callers.len()).for_each(send);
+    tokio::time::sleep(MAX_CALLER_WAIT).await;
+    // The driver has received all of them by now, also if this process was paused.
     tokio::time::sleep(MAX_CALLER_WAIT).await;
     let before = expired_callers();
-    for caller in [next, expired] {
-        send(&caller);
-        assert_eq!(accepted().await, caller.0.local_addr().unwrap());
+    for at in 3..callers.len() {
+        assert_eq!(accept().await, at);
     }
-    assert!(expired_callers() > before);
+    assert!(expired_callers() >= before + 3);
+    send(0);
+    assert_eq!(accept().await, 0);
 }
