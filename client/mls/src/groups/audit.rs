@@ -69,7 +69,10 @@ impl Group {
             }
             self.roster.departed.push(Bytes::copy_from_slice(&id));
         } else if self.roster.participants.len() < 2 * MAX_DEVICES {
-            self.roster.participants.push(user.into());
+            // Only the server's list enters the own user, whose presence marks the roster as complete.
+            if user != context.user {
+                self.roster.participants.push(user.into());
+            }
             if self.roster.added.len() < 2 * MAX_DEVICES {
                 self.roster.added.push(Bytes::copy_from_slice(&id));
             }

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use stentor_proto::v1::Details;
+use stentor_proto::v1::{Details, EventHeader};
 
 use super::{aside, conversations, entry_key, file_key, missing, readers, relation_key, sections, timer_key};
 use crate::{
@@ -23,6 +23,28 @@ pub(super) async fn entry(context: &Context, batch: &mut Batch, conversation: &s
         // The edits of a message from before the encryption.
         None => remove_relations(context, batch, conversation, seq).await,
     }
+}
+
+/// Like [`entry`]. An own event leaves an entry even if the device never had it: a later import would send it again.
+pub(super) async fn event(
+    context: &Context,
+    batch: &mut Batch,
+    conversation: &str,
+    header: &EventHeader,
+) -> Result<()> {
+    let (seq, time_ms) = (header.seq, header.shown_ms());
+    entry(context, batch, conversation, seq).await?;
+    if header.sender != context.user.as_bytes() || header.vanishes_ms > 0 {
+        return Ok(());
+    }
+    let row = batch.get::<EncryptedConversation>(context, &prefix("c", conversation)).await?;
+    let kept_from = batch.get::<u64>(context, &prefix("b", conversation)).await?.unwrap_or(0);
+    let is_kept = row.is_some_and(|row| seq >= row.from_seq.max(kept_from));
+    if is_kept && batch.get::<VaultEntry>(context, &entry_key(conversation, seq)).await?.is_none() {
+        let deleted = VaultEntry { conversation: conversation.into(), seq, time_ms, ..VaultEntry::default() };
+        super::put(context, batch, &deleted)?;
+    }
+    Ok(())
 }
 
 async fn delete(context: &Context, batch: &mut Batch, entry: VaultEntry) -> Result<()> {

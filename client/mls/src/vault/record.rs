@@ -41,7 +41,7 @@ pub(crate) async fn record(
 ) -> Result<()> {
     let header = &event.header;
     match (header.relation(), opened) {
-        (_, _) if header.erased => erase::entry(context, batch, conversation, header.seq).await,
+        (_, _) if header.erased => erase::event(context, batch, conversation, header).await,
         (_, Some(opened)) => store(context, batch, conversation, header, opened).await,
         (Relation::Deleted, _) => erase::entry(context, batch, conversation, header.about_seq).await,
         (Relation::Cleared, _) => erase::before(context, batch, conversation, header.seq).await,

@@ -312,3 +312,19 @@ fn messages_after_a_backup_survive_the_restore_of_an_older_one() {
         assert_eq!(bob.visit(), expected);
     }
 }
+
+#[test]
+fn a_user_who_was_added_again_knows_of_the_participants_without_a_device() {
+    let (server, phone) = with_newcomer();
+    let laptop = phone.sibling("laptop");
+    phone.send("before");
+    server.state().conversation(CHAT).remove("ann");
+    server.state().conversation(CHAT).add("cat");
+    server.state().conversation(CHAT).add("ann");
+    laptop.send("from the laptop");
+    phone.send("from the phone");
+    let bob = Peer::new(&server, "bob");
+    bob.visit();
+    phone.visit();
+    assert_eq!(bob.visit(), ["before", "from the laptop", "from the phone"]);
+}

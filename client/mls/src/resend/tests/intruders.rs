@@ -153,3 +153,20 @@ fn a_copy_counts_only_from_its_sender_and_for_its_seq() {
     ann.visit();
     assert_eq!(bob.visit(), ["one", "two"]);
 }
+
+#[test]
+fn a_deleted_message_that_the_archive_brings_later_is_not_served() {
+    let (server, phone) = with_newcomer();
+    let recovery_key = phone.recovery_key().unwrap();
+    let (deleted, kept) = (phone.send("deleted"), phone.send("kept"));
+    phone.sign_out().unwrap();
+    let bob = Peer::new(&server, "bob");
+    bob.visit();
+    let request = v1::DeleteRequest { conversation: CHAT.into(), seq: deleted, ..<_>::default() };
+    server.state().delete(&phone.host.caller, request).unwrap();
+    let laptop = Peer::open(&server, "ann", "laptop");
+    laptop.visit();
+    laptop.recover(&recovery_key).unwrap();
+    assert_eq!(gets(&bob, &laptop), [kept]);
+    assert!(!laptop.host.holds("deleted"));
+}

@@ -35,6 +35,8 @@ struct Message {
     text: String,
     /// The participants when it was sent, with the user keys that its sender knew.
     readers: BTreeMap<String, Bytes>,
+    /// Those of them who were back only through a restore, and whose removal its device had seen.
+    excluded: BTreeSet<&'static str>,
     vanishes_ms: u64,
     /// Or expired. Devices erase it, so it stays lost if a restore brings its event back.
     is_deleted: bool,
@@ -247,6 +249,7 @@ impl Life {
     fn send(&mut self, at: usize) {
         let (phone, text) = (&self.phones[at], format!("m{}", self.step));
         let vanish_after_ms = if self.random.below(8) == 0 { DAY_MS } else { 0 };
+        let excluded = self.returned.iter().copied().filter(|user| phone.has_seen_removal(user)).collect();
         let attempts =
             (0..20).map(|_| block_on(phone.peer.device.send(v1::Send { vanish_after_ms, ..message(&text) })));
         let mut results = attempts.filter(|result| match result {
@@ -259,7 +262,8 @@ impl Life {
         let readers = conversation.participants().into_iter().map(|user| (phone.known_key(&user), user));
         let (readers, sender) = (readers.map(|(key, user)| (user, key)).collect(), phone.user());
         let vanishes_ms = conversation.events[&sent.seq].header.vanishes_ms;
-        let message = Message { sender, text, readers, vanishes_ms, is_deleted: false, read_by: BTreeSet::new() };
+        let read_by = BTreeSet::new();
+        let message = Message { sender, text, readers, excluded, vanishes_ms, is_deleted: false, read_by };
         self.messages.insert(sent.seq, message);
     }
 
@@ -368,8 +372,8 @@ impl Life {
             }
             assert!(!phone.read.contains(&seq), "{who:?} has lost {seq}");
             let mut holders = self.phones.iter().filter(|it| it.user() == message.sender && it.has(seq));
-            let is_refused =
-                self.returned.contains(phone.user()) && holders.all(|it| it.has_seen_removal(phone.user()));
+            let is_refused = message.excluded.contains(phone.user())
+                || (self.returned.contains(phone.user()) && holders.all(|it| it.has_seen_removal(phone.user())));
             assert!(
                 is_refused || !served.contains(&seq),
                 "{who:?} cannot read {seq}, although its sender has it: {shown:?}"
