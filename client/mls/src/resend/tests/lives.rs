@@ -249,7 +249,6 @@ impl Life {
     fn send(&mut self, at: usize) {
         let (phone, text) = (&self.phones[at], format!("m{}", self.step));
         let vanish_after_ms = if self.random.below(8) == 0 { DAY_MS } else { 0 };
-        let excluded = self.returned.iter().copied().filter(|user| phone.has_seen_removal(user)).collect();
         let attempts =
             (0..20).map(|_| block_on(phone.peer.device.send(v1::Send { vanish_after_ms, ..message(&text) })));
         let mut results = attempts.filter(|result| match result {
@@ -257,6 +256,7 @@ impl Life {
             result => result.is_ok(),
         });
         let Some(Ok(sent)) = results.next() else { return };
+        let excluded = self.returned.iter().copied().filter(|user| phone.has_seen_removal(user)).collect();
         let mut state = self.server.state();
         let conversation = state.conversation(CHAT);
         let readers = conversation.participants().into_iter().map(|user| (phone.known_key(&user), user));
