@@ -23,6 +23,7 @@ use crate::{
     http::low_priority::LowPriority,
     idle::{IdleConnections, Tracked},
     memory::MemoryBudget,
+    pacer::Pacer,
     sim,
 };
 
@@ -135,7 +136,7 @@ where
     let mut connections = JoinSet::new();
     let mut shutdown = std::pin::pin!(shutdown);
     let (idle, without_token, max_idle) = (IdleConnections::default(), IdleConnections::default(), max_connections / 4);
-    let writes = Arc::new(());
+    let (writes, pacer) = (Arc::new(()), Pacer::default());
     let port = Port::new(max_connections, OpenWrites(Arc::downgrade(&writes)));
     loop {
         if idle.count() >= max_idle || permits.available_permits() == 0 {
@@ -171,6 +172,7 @@ where
                     }
                     drop(permit);
                 });
+                pacer.pace().await;
             }
             // The caller gave up in the kernel's queue.
             Err(e) if is_callers_fault(&e) => {}
@@ -224,9 +226,39 @@ fn is_callers_fault(error: &io::Error) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::atomic::{AtomicU8, Ordering};
+
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     use super::*;
+
+    #[tokio::test]
+    async fn a_burst_of_new_connections_does_not_delay_an_established_one() {
+        let listener = crate::bind::tcp(([127, 0, 0, 1], 0).into()).unwrap();
+        let address = listener.local_addr().unwrap();
+        let started = Arc::new(AtomicU8::new(0));
+        let report_started = move |mut stream: ByteStream, _: Slot| {
+            let started = started.clone();
+            async move {
+                started.fetch_add(1, Ordering::Relaxed);
+                while stream.read_u8().await.is_ok() {
+                    stream.write_u8(started.load(Ordering::Relaxed)).await.unwrap();
+                }
+            }
+        };
+        tokio::spawn(run(listener.into(), 1_024, std::future::pending(), report_started));
+        let mut established = TcpStream::connect(address).await.unwrap();
+        let mut round_trip = async || {
+            established.write_u8(0).await.unwrap();
+            established.read_u8().await.unwrap()
+        };
+        assert_eq!(round_trip().await, 1);
+        // Blocking calls: all of them are in the kernel's queue before the accept loop runs.
+        let _burst: Vec<_> = (0..100).map(|_| std::net::TcpStream::connect(address).unwrap()).collect();
+        let counts = [round_trip().await, round_trip().await];
+        assert!(counts[1] < 10, "{counts:?}");
+        timeout(Duration::from_secs(30), async { while round_trip().await < 101 {} }).await.unwrap();
+    }
 
     #[tokio::test]
     async fn calls_without_a_token_cannot_fill_the_port() {
