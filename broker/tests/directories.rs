@@ -29,6 +29,24 @@ async fn a_directory_is_never_taken_for_another_one() {
 
 const PURGED: &str = "stentor_broker_purged_entries";
 
+/// Sends 1 MB or more, until the log that broker 3 would need is gone. Returns the number of messages.
+async fn send_until_purged(cluster: &Cluster) -> usize {
+    let (ann, body) = (cluster.caller(0, "ann"), "x".repeat(10_000));
+    let mut sent = 0;
+    eventually("the log is purged", || {
+        sent += 1;
+        let (ann, key, body) = (&ann, format!("k-{sent}"), &body);
+        async move {
+            ann.send("general", &key, body).await.ok()?;
+            let purged = cluster.metric(0, PURGED).await.min(cluster.metric(1, PURGED).await);
+            // The meta shard's log is shorter than this: the rest is the data shard's.
+            (purged > 100).then_some(())
+        }
+    })
+    .await;
+    sent
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_replica_behind_the_log_gets_a_snapshot() {
     let mut cluster = Cluster::configure(3, 1);
@@ -39,27 +57,48 @@ async fn a_replica_behind_the_log_gets_a_snapshot() {
     cluster.start_all().await;
     cluster.caller(0, "ann").create("general", &[]).await.unwrap();
     cluster.halt(2).await;
-    let ann = cluster.caller(0, "ann");
-    let body = "x".repeat(10_000);
-    let mut sent = 0;
-    // Until the log that broker 3 would need is gone.
-    eventually("the log is purged", || {
-        sent += 1;
-        let (ann, key, body) = (&ann, format!("k-{sent}"), &body);
-        let cluster = &cluster;
-        async move {
-            ann.send("general", &key, body).await.ok()?;
-            let purged = cluster.metric(0, PURGED).await.min(cluster.metric(1, PURGED).await);
-            // The meta shard's log is shorter than this: the rest is the data shard's.
-            (purged > 100).then_some(())
-        }
-    })
-    .await;
+    let sent = send_until_purged(&cluster).await;
     cluster.start_ready(2).await;
     agree(&cluster).await;
     assert!(cluster.metric(2, "stentor_broker_received_snapshots_total").await > 0, "no snapshot was needed");
     let items = cluster.caller(2, "ann").all("general", true).await.unwrap();
     assert_eq!(bodies("general", &items).len(), sent + 1);
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn one_snapshot_is_enough_although_the_log_exceeds_its_limit() {
+    let mut cluster = Cluster::configure(3, 1);
+    for config in &mut cluster.configs {
+        config.store.checkpoint_interval_ms = 100;
+        config.store.keep_log_bytes = 1;
+        config.snapshot_bytes_per_s = 300_000;
+    }
+    cluster.start_all().await;
+    cluster.caller(0, "ann").create("general", &[]).await.unwrap();
+    cluster.halt(2).await;
+    send_until_purged(&cluster).await;
+    // The limit counts the log's table files, and a start writes one.
+    for broker in [0, 1] {
+        cluster.halt(broker).await;
+    }
+    for broker in [0, 1] {
+        cluster.start_one(broker).await;
+    }
+    let ann = cluster.caller(0, "ann");
+    let keep_sending = async {
+        for n in 0.. {
+            let _ = ann.send("general", &format!("small-{n}"), "x").await;
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::select! {
+        () = cluster.start_ready(2) => {}
+        () = keep_sending => {}
+    }
+    agree(&cluster).await;
+    let received = cluster.metric(2, "stentor_broker_received_snapshots_total").await;
+    assert!((1..=2).contains(&received), "{received} snapshots for the meta shard and one data shard");
     cluster.stop().await;
 }
 

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use openraft::async_runtime::WatchReceiver;
 use stentor_proto::ids::ShardId;
-use stentor_raft_store::{ShardPosition, types::RaftLogId};
+use stentor_raft_store::{ShardPosition, Store, types::RaftLogId};
 use tokio::time::Instant;
 
 use crate::{node::Node, replica::shard::HostedShard};
@@ -51,6 +51,37 @@ pub(crate) fn lag(node: &Node, hosted: &HostedShard) -> Lag {
             .is_some_and(|at| at.elapsed() < SNAPSHOT_GRACE),
         absence: members.filter(|broker| !is_reached(*broker)).map(keep_for).max(),
         catching_up: reached.map(|(_, matched)| *matched).min().filter(|matched| *matched < durable),
+    }
+}
+
+/// Whether a broker can keep log for replicas that are behind.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum LogSpace {
+    Available,
+    /// The log exceeds `catch_up_log_bytes`.
+    OverLimit,
+    DiskLow,
+}
+
+impl LogSpace {
+    pub(crate) fn of(store: &Store) -> Self {
+        if store.is_low_on_space() {
+            Self::DiskLow
+        } else if store.is_log_within_limit() {
+            Self::Available
+        } else {
+            Self::OverLimit
+        }
+    }
+
+    /// The part of `lag` that log is kept for.
+    pub(crate) fn allows(self, lag: Lag) -> Lag {
+        match self {
+            Self::Available => lag,
+            // The receiver would otherwise need one snapshot after another, and never catch up.
+            Self::OverLimit if lag.is_sending => Lag { absence: None, ..lag },
+            Self::OverLimit | Self::DiskLow => Lag::default(),
+        }
     }
 }
 
@@ -102,6 +133,16 @@ mod tests {
     use stentor_raft_store::wire;
 
     use super::*;
+
+    #[test]
+    fn only_a_snapshot_is_exempt_from_the_limit_and_nothing_from_a_low_disk() {
+        let behind = Lag { absence: Some(ABSENCE), catching_up: Some(None), is_sending: false };
+        let sending = Lag { is_sending: true, ..behind };
+        assert_eq!(LogSpace::Available.allows(behind), behind);
+        assert_eq!(LogSpace::OverLimit.allows(behind), Lag::default());
+        assert_eq!(LogSpace::OverLimit.allows(sending), Lag { absence: None, ..sending });
+        assert_eq!(LogSpace::DiskLow.allows(sending), Lag::default());
+    }
 
     #[tokio::test(start_paused = true)]
     async fn kept_log_expires_only_while_no_replica_is_behind() {

@@ -153,9 +153,10 @@ fn chunks(
                 if let Some(traffic) = remote {
                     traffic.snapshots.inc_by(bytes.len() as u64);
                 }
+                // Before the wait, so that the log is also kept while the first chunk is queued.
+                links.snapshot_progress.lock().insert(shard, Instant::now());
                 links.snapshots.take(bytes.len()).await;
                 sent_rows.fetch_max(row_count, Relaxed);
-                links.snapshot_progress.lock().insert(shard, Instant::now());
                 let chunk = SnapshotChunk { head: None, rows: bytes, crc, last, row_count, compressed };
                 Some((chunk, (rows, failed, links, sent_rows, (shard, to))))
             }

@@ -375,10 +375,9 @@ impl Store {
         })
     }
 
-    /// Whether the log is small enough, and the disk free enough, to keep more of it for replicas that are behind.
-    pub fn may_keep_log(&self) -> bool {
-        !self.is_low_on_space()
-            && self.log_db.table_bytes().is_ok_and(|bytes| bytes <= self.config.catch_up_log_bytes())
+    /// Whether the log of all shards is within `catch_up_log_bytes`.
+    pub fn is_log_within_limit(&self) -> bool {
+        self.log_db.table_bytes().is_ok_and(|bytes| bytes <= self.config.catch_up_log_bytes())
     }
 
     /// True while new work should be refused (`OVERLOADED`): undurable log or dirty rows fill their bounds.
