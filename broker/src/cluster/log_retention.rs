@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use openraft::async_runtime::WatchReceiver;
 use stentor_proto::ids::ShardId;
-use stentor_raft_store::{ShardPosition, Store, types::RaftLogId};
+use stentor_raft_store::{ShardPosition, types::RaftLogId};
 use tokio::time::Instant;
 
 use crate::{node::Node, replica::shard::HostedShard};
@@ -13,7 +13,7 @@ use crate::{node::Node, replica::shard::HostedShard};
 const ABSENCE: Duration = Duration::from_secs(15 * 60);
 /// The same for one in another region. An absent region is not replaced, and its snapshots are expensive.
 const REGION_ABSENCE: Duration = Duration::from_secs(24 * 60 * 60);
-/// How long after the last chunk of a snapshot its receiver may take to install it and catch up.
+/// How long the receiver of a snapshot may take for each step: the next chunk, the installation, and catching up.
 const SNAPSHOT_GRACE: Duration = Duration::from_secs(60);
 /// How long the whole of `keep_log_bytes` is kept while no replica is behind. A start writes the kept log twice.
 const KEEP_AGE: Duration = Duration::from_secs(60);
@@ -26,7 +26,7 @@ pub(crate) struct Lag {
     /// If this replica leads and another one lacks checkpointed entries: how far the slowest is.
     catching_up: Option<Option<RaftLogId>>,
     /// This replica is sending a snapshot, or has just sent one.
-    is_sending: bool,
+    pub(crate) is_sending: bool,
 }
 
 /// The lag of a shard's other replicas.
@@ -35,7 +35,10 @@ pub(crate) fn lag(node: &Node, hosted: &HostedShard) -> Lag {
     let metrics = hosted.raft.metrics();
     let metrics = metrics.borrow_watched();
     let is_reached = |broker| broker == node.broker || node.links.reaches(broker);
-    let reached = metrics.replication.iter().flatten().filter(|(id, _)| is_reached(id.broker));
+    let progress_at = node.links.snapshot_progress.lock().get(&hosted.shard).copied();
+    let is_sending = progress_at.is_some_and(|at| at.elapsed() < SNAPSHOT_GRACE);
+    // A snapshot's receiver counts while its link is down, since the transfer resumes.
+    let followers = metrics.replication.iter().flatten().filter(|(id, _)| is_sending || is_reached(id.broker));
     let keep_for = |broker| match node.config.store.catch_up_log_ms {
         Some(configured_ms) => Duration::from_millis(configured_ms),
         None if node.links.peer(broker).is_some_and(|peer| peer.remote.load().is_some()) => REGION_ABSENCE,
@@ -43,45 +46,9 @@ pub(crate) fn lag(node: &Node, hosted: &HostedShard) -> Lag {
     };
     let members = metrics.membership_config.membership().nodes().map(|(id, _)| id.broker);
     Lag {
-        is_sending: node
-            .links
-            .snapshot_progress
-            .lock()
-            .get(&hosted.shard)
-            .is_some_and(|at| at.elapsed() < SNAPSHOT_GRACE),
+        is_sending,
         absence: members.filter(|broker| !is_reached(*broker)).map(keep_for).max(),
-        catching_up: reached.map(|(_, matched)| *matched).min().filter(|matched| *matched < durable),
-    }
-}
-
-/// Whether a broker can keep log for replicas that are behind.
-#[derive(Debug, Clone, Copy)]
-pub(crate) enum LogSpace {
-    Available,
-    /// The log exceeds `catch_up_log_bytes`.
-    OverLimit,
-    DiskLow,
-}
-
-impl LogSpace {
-    pub(crate) fn of(store: &Store) -> Self {
-        if store.is_low_on_space() {
-            Self::DiskLow
-        } else if store.is_log_within_limit() {
-            Self::Available
-        } else {
-            Self::OverLimit
-        }
-    }
-
-    /// The part of `lag` that log is kept for.
-    pub(crate) fn allows(self, lag: Lag) -> Lag {
-        match self {
-            Self::Available => lag,
-            // The receiver would otherwise need one snapshot after another, and never catch up.
-            Self::OverLimit if lag.is_sending => Lag { absence: None, ..lag },
-            Self::OverLimit | Self::DiskLow => Lag::default(),
-        }
+        catching_up: followers.map(|(_, matched)| *matched).min().filter(|matched| *matched < durable),
     }
 }
 
@@ -133,16 +100,6 @@ mod tests {
     use stentor_raft_store::wire;
 
     use super::*;
-
-    #[test]
-    fn only_a_snapshot_is_exempt_from_the_limit_and_nothing_from_a_low_disk() {
-        let behind = Lag { absence: Some(ABSENCE), catching_up: Some(None), is_sending: false };
-        let sending = Lag { is_sending: true, ..behind };
-        assert_eq!(LogSpace::Available.allows(behind), behind);
-        assert_eq!(LogSpace::OverLimit.allows(behind), Lag::default());
-        assert_eq!(LogSpace::OverLimit.allows(sending), Lag { absence: None, ..sending });
-        assert_eq!(LogSpace::DiskLow.allows(sending), Lag::default());
-    }
 
     #[tokio::test(start_paused = true)]
     async fn kept_log_expires_only_while_no_replica_is_behind() {

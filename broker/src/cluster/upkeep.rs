@@ -12,7 +12,7 @@ use stentor_proto::ids::ShardId;
 use stentor_raft_store::{Store, types::RaftLogId};
 
 use super::{
-    log_retention::{self, Lag, LogRetention, LogSpace},
+    log_retention::{self, Lag, LogRetention},
     open_replicas,
 };
 use crate::{node::Node, replica::shard::HostedShard};
@@ -62,13 +62,15 @@ pub(crate) async fn rounds(node: Arc<Node>) {
             all = node.replicas.all().iter().filter(|hosted| !at_rest.contains(&hosted.shard)).cloned().collect();
             node.replicas.all().iter().for_each(|hosted| hosted.effects.answers.lock().expire(node.wall_ms()));
         }
-        let space = LogSpace::of(&node.store);
+        let (may_keep_log, may_keep_for_snapshot) = (node.store.may_keep_log(), node.store.may_keep_log_for_snapshot());
         for hosted in &all {
             let Progress { lag, follower_lag, purged: purged_here } = look(&node, hosted);
             worst_lag = worst_lag.max(lag);
             worst_follower = worst_follower.max(follower_lag);
             purged.insert(hosted.shard, purged_here.map_or(0, |id| id.index + 1));
-            let others_lag = space.allows(log_retention::lag(&node, hosted));
+            let others_lag = log_retention::lag(&node, hosted);
+            let may_keep = if others_lag.is_sending { may_keep_for_snapshot } else { may_keep_log };
+            let others_lag = if may_keep { others_lag } else { Lag::default() };
             let done = purge(&node.store, hosted, purged_here, (&mut retention, others_lag)).await;
             if done && lag == 0 && hosted.idle.is_parked() {
                 at_rest.insert(hosted.shard);

@@ -75,7 +75,7 @@ pub(crate) struct Links {
     pub(crate) transfers: AtomicU64,
     /// The open lines that peers have dialled.
     pub(crate) incoming: AtomicU64,
-    /// When each shard last sent a chunk of a snapshot.
+    /// When each shard last sent a chunk of a snapshot, or saw it installed.
     pub(crate) snapshot_progress: Mutex<BTreeMap<ShardId, Instant>>,
 }
 

@@ -80,7 +80,10 @@ pub(crate) async fn send(
         tokio::time::sleep(RETRY_DELAY).await;
     };
     match (answer.vote, answer.error) {
-        (Some(vote), None) => Ok(SnapshotResponse::new(wire::vote_from_proto(&vote))),
+        (Some(vote), None) => {
+            links.note_snapshot_progress(route.shard);
+            Ok(SnapshotResponse::new(wire::vote_from_proto(&vote)))
+        }
         (_, error) => {
             // A snapshot that is refused again and again must not keep the log for ever.
             links.snapshot_progress.lock().remove(&route.shard);
@@ -91,6 +94,12 @@ pub(crate) async fn send(
             let text = format!("{}: {}", error.reason, error.message);
             Err(StreamingError::Unreachable(Unreachable::from_string(text)))
         }
+    }
+}
+
+impl Links {
+    fn note_snapshot_progress(&self, shard: ShardId) {
+        self.snapshot_progress.lock().insert(shard, Instant::now());
     }
 }
 
@@ -153,10 +162,11 @@ fn chunks(
                 if let Some(traffic) = remote {
                     traffic.snapshots.inc_by(bytes.len() as u64);
                 }
-                // Before the wait, so that the log is also kept while the first chunk is queued.
-                links.snapshot_progress.lock().insert(shard, Instant::now());
+                // The log is also kept while the first chunk waits for its turn.
+                links.note_snapshot_progress(shard);
                 links.snapshots.take(bytes.len()).await;
                 sent_rows.fetch_max(row_count, Relaxed);
+                links.note_snapshot_progress(shard);
                 let chunk = SnapshotChunk { head: None, rows: bytes, crc, last, row_count, compressed };
                 Some((chunk, (rows, failed, links, sent_rows, (shard, to))))
             }

@@ -375,9 +375,20 @@ impl Store {
         })
     }
 
-    /// Whether the log of all shards is within `catch_up_log_bytes`.
-    pub fn is_log_within_limit(&self) -> bool {
-        self.log_db.table_bytes().is_ok_and(|bytes| bytes <= self.config.catch_up_log_bytes())
+    /// Whether the log is small enough, and the disk free enough, to keep more of it for replicas that are behind.
+    pub fn may_keep_log(&self) -> bool {
+        self.is_log_within(self.config.catch_up_log_bytes())
+    }
+
+    /// The same for the receiver of a snapshot, which would otherwise need one snapshot after another. The log may then
+    /// exceed its limit, up to half of the space that it can use.
+    pub fn may_keep_log_for_snapshot(&self) -> bool {
+        let spare = self.disk_space().map_or(0, |disk| disk.log_spare.max(0).unsigned_abs());
+        self.is_log_within(spare.max(self.config.catch_up_log_bytes()))
+    }
+
+    fn is_log_within(&self, limit: u64) -> bool {
+        !self.is_low_on_space() && self.log_db.table_bytes().is_ok_and(|bytes| bytes <= limit)
     }
 
     /// True while new work should be refused (`OVERLOADED`): undurable log or dirty rows fill their bounds.
