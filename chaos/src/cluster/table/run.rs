@@ -90,8 +90,8 @@ impl Row {
             outcome.violations.extend(lab.nodes.iter().filter_map(|node| self.check_process(&lab, *node)));
             outcome.violations.extend(injected.and(lab.heal().await).err().map(|error| format!("L: {error}")));
             outcome.violations.extend(monitor.verdict(&lab, &samples, self.expected).await);
-            if self.is_calm && (terms.is_empty() || terms != lab.terms().await) {
-                outcome.violations.push("T: there was an election without a cause".into());
+            if self.is_calm {
+                outcome.violations.extend(unexpected_election(terms, lab.terms().await));
             }
             Instant::now()
         };
@@ -207,9 +207,11 @@ impl Lab {
         Some(status.split_once("VmHWM:")?.1.split_whitespace().next()?.parse::<u64>().ok()? / 1_024)
     }
 
-    async fn terms(&self) -> Vec<Value> {
-        let shards = json_lines(&self.run("admin shards --json").await.unwrap_or_default());
-        shards.iter().map(|shard| shard["term"].clone()).collect()
+    /// Each shard's Raft term; an error if one is not known.
+    async fn terms(&self) -> Result<Vec<u64>, String> {
+        let output = self.run("admin shards --json").await.map_err(|error| error.to_string())?;
+        let terms: Option<Vec<_>> = json_lines(&output).iter().map(|shard| shard["term"].as_u64()).collect();
+        terms.filter(|terms| !terms.is_empty()).ok_or(output)
     }
 
     async fn probe(&self, node: Host, path: &str) -> Option<String> {
@@ -225,6 +227,15 @@ impl Lab {
         let counts =
             |line: &str| line.starts_with("stentor") && line.contains("without_quorum ") && !line.ends_with(" 0");
         self.is_node_ready(node).await && self.probe(node, "/metrics").await.is_some_and(|it| it.lines().any(counts))
+    }
+}
+
+/// The violation, if the terms before and after a fault differ or could not be read.
+fn unexpected_election(before: Result<Vec<u64>, String>, after: Result<Vec<u64>, String>) -> Option<String> {
+    match (before, after) {
+        (Ok(before), Ok(after)) if before == after => None,
+        (Ok(before), Ok(after)) => Some(format!("T: an election without a cause: terms {before:?} became {after:?}")),
+        (Err(error), _) | (_, Err(error)) => Some(format!("T: the terms could not be read: {error}")),
     }
 }
 
