@@ -171,6 +171,18 @@ fn revocations_keep_tokens_out() {
     }
 }
 
+/// The brokers start from a checkpoint that lacks the revocation, and the gateways have forgotten it too.
+#[test]
+fn a_revocation_holds_while_all_nodes_recover_from_a_crash() {
+    let (at, down, death) = (Duration::from_secs(1), Duration::from_secs(1), Death::Process);
+    let gateways = (0..2).map(|gateway| Fault::GatewayLoss { gateway, death, down });
+    let faults = gateways.chain([Fault::Crash { brokers: vec![0, 1, 2], death, down }]);
+    let schedule = Some(Schedule(faults.map(|fault| Step { at, fault }).collect()));
+    let plan = Plan { schedule, ..Plan::of_revocations(false) };
+    let violations: Vec<_> = (0..6).map(|seed| run(seed, &plan).violations).collect();
+    assert!(violations.iter().all(Vec::is_empty), "{violations:?}");
+}
+
 /// Slow ways and disks hold up answers until others have overtaken them: devices that are added and removed all the time
 /// ask for their counts, and hear of them on two ways at once. No send may be reported as refused that is an event.
 #[test]

@@ -32,7 +32,7 @@ use stentor_transport::{
 use tokio::{sync::mpsc, task::JoinSet};
 use tonic::{Request, Response, Status};
 
-use super::views::{view_changes, whole_views};
+use super::views::{after_recovery, view_changes, whole_views};
 use crate::{
     base::{
         queue::{Batches, next_batch},
@@ -92,7 +92,9 @@ impl Broker for GatewayService {
             true => view_changes(self.node.clone(), cluster_id),
             false => whole_views(self.node.clone(), cluster_id, revoked_by_app),
         };
-        Ok(Response::new(Box::pin(futures_util::stream::select(times.flatten(), views))))
+        // A gateway that gets no message at all asks another broker.
+        let messages = Box::pin(futures_util::stream::select(times.flatten(), views));
+        Ok(Response::new(after_recovery(self.node.clone(), messages)))
     }
 
     async fn read_access(&self, request: Request<ReadAccessRequest>) -> Result<Response<ReadAccessResponse>, Status> {

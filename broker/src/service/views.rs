@@ -2,8 +2,9 @@
 
 use std::{sync::Arc, time::Duration};
 
-use futures_util::StreamExt;
-use stentor_proto::{internal::PlacementView, reason::Reason};
+use futures_util::{FutureExt, StreamExt};
+use openraft::async_runtime::WatchReceiver;
+use stentor_proto::{ids::META_SHARD, internal::PlacementView, reason::Reason};
 use stentor_transport::view::Encoder;
 use tonic::Status;
 
@@ -15,6 +16,36 @@ use crate::node::{
 
 /// Changes of leaders are told together.
 const LEADERS_SETTLE: Duration = Duration::from_millis(100);
+
+const RECOVERY_POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Holds `views` back while the meta shard is recovering. After a crash it starts from its last checkpoint, and a new gateway
+/// would accept the tokens and keys that were revoked since.
+pub(super) fn after_recovery(node: Arc<Node>, views: Outgoing<PlacementView>) -> Outgoing<PlacementView> {
+    let recovery = async move {
+        while !has_recovered(&node) {
+            if node.stop.is_cancelled() {
+                return futures_util::stream::empty().boxed();
+            }
+            tokio::time::sleep(RECOVERY_POLL_INTERVAL).await;
+        }
+        views
+    };
+    Box::pin(recovery.flatten_stream())
+}
+
+/// Whether the view has every entry that this broker may have applied before its start.
+fn has_recovered(node: &Node) -> bool {
+    if node.catching_up.lock().is_none() {
+        return true;
+    }
+    let (Some(view), Some(meta)) = (node.meta.view(), node.replicas.get(META_SHARD)) else { return false };
+    let metrics = meta.raft.metrics();
+    let metrics = metrics.borrow_watched();
+    // A leader knows all that is committed only once it has committed an entry of its own term.
+    let committed = metrics.cluster_committed.filter(|id| id.leader_id.term == metrics.current_term);
+    committed.map(|id| id.index).or(metrics.last_log_index).is_some_and(|index| view.position >= index)
+}
 
 /// The view, and then its changes. A gateway that reads slowly gets several changes as one.
 pub(super) fn view_changes(node: Arc<Node>, cluster_id: String) -> Outgoing<PlacementView> {
