@@ -17,13 +17,15 @@ use crate::node::{
 /// Changes of leaders are told together.
 const LEADERS_SETTLE: Duration = Duration::from_millis(100);
 
+/// Counted from the broker's start. Recovery needs a quorum, and an operator who rescues a lost one needs a gateway.
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(20);
 const RECOVERY_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Holds `views` back while the meta shard is recovering. After a crash it starts from its last checkpoint, and a new gateway
 /// would accept the tokens and keys that were revoked since.
 pub(super) fn after_recovery(node: Arc<Node>, views: Outgoing<PlacementView>) -> Outgoing<PlacementView> {
     let recovery = async move {
-        while !has_recovered(&node) {
+        while node.started.elapsed() < RECOVERY_TIMEOUT && !has_recovered(&node) {
             if node.stop.is_cancelled() {
                 return futures_util::stream::empty().boxed();
             }
@@ -34,17 +36,10 @@ pub(super) fn after_recovery(node: Arc<Node>, views: Outgoing<PlacementView>) ->
     Box::pin(recovery.flatten_stream())
 }
 
-/// Whether the view has every entry that this broker may have applied before its start.
+/// Whether the view has the whole log, and therefore every entry that this broker had applied before its start.
 fn has_recovered(node: &Node) -> bool {
-    if node.catching_up.lock().is_none() {
-        return true;
-    }
     let (Some(view), Some(meta)) = (node.meta.view(), node.replicas.get(META_SHARD)) else { return false };
-    let metrics = meta.raft.metrics();
-    let metrics = metrics.borrow_watched();
-    // A leader knows all that is committed only once it has committed an entry of its own term.
-    let committed = metrics.cluster_committed.filter(|id| id.leader_id.term == metrics.current_term);
-    committed.map(|id| id.index).or(metrics.last_log_index).is_some_and(|index| view.position >= index)
+    meta.raft.metrics().borrow_watched().last_log_index.is_some_and(|index| view.position >= index)
 }
 
 /// The view, and then its changes. A gateway that reads slowly gets several changes as one.
