@@ -187,6 +187,26 @@ async fn revoked_tokens_are_refused_by_every_broker() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_broker_that_missed_a_revocation_does_not_accept_the_token() {
+    let mut cluster = Cluster::start(3, 1).await;
+    let ann = cluster.caller(2, "ann");
+    cluster.halt(2).await;
+    let request = RevokeRequest { token: ann.token.clone(), ..Default::default() };
+    eventually("the revocation", || async { revoke(&cluster, request.clone()).await.ok() }).await;
+    cluster.halt(0).await;
+    cluster.halt(1).await;
+    let refused_with = async |expected: &str| {
+        let response = PresenceClient::new(ann.channel.clone()).get(ann.request(GetPresenceRequest::default())).await;
+        format!("{:?}", status::to_refusal(&response.unwrap_err())).contains(expected).then_some(())
+    };
+    cluster.start_one(2).await;
+    eventually("it has loaded its old copy", || refused_with("is catching up")).await;
+    cluster.start_one(1).await;
+    eventually("it has caught up", || refused_with("TOKEN_REVOKED")).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_admin_revokes_tokens_of_his_own_app_only() {
     let cluster = Cluster::start(1, 1).await;
     let (private, public) = token::generate_key().unwrap();

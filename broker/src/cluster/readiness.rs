@@ -32,9 +32,12 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const ASK_EVERY: u64 = 10;
 /// The health service keeps saying `SERVING` for this long. Calls wait for an election, which all brokers see at once.
 const HEALTH_GRACE: Duration = Duration::from_secs(5);
+/// A copy of the meta shard that makes no progress for this long is used as it is. Catching up needs a quorum, and an
+/// operator who rescues a lost one needs the API. It is shorter than the 20 s for which a command retries.
+const META_RECOVERY_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Keeps `Node::catching_up` current, and ends when the broker has caught up. Replicas that move here later do not make it
-/// unready again. `is_new`: the data directory was empty at the start.
+/// Keeps `Node::catching_up` and `Node::meta_recovered` current, and ends when the broker has caught up. Replicas that
+/// move here later do not make it unready again. `is_new`: the data directory was empty at the start.
 pub(crate) async fn catch_up(node: Arc<Node>, is_new: bool) {
     let mut progress = Progress { is_new, ..Progress::default() };
     for poll in 1u64.. {
@@ -43,6 +46,9 @@ pub(crate) async fn catch_up(node: Arc<Node>, is_new: bool) {
         let mut pending = progress.pending(&node, &view, meta.own);
         // Only a current copy of the meta shard says which shards belong here.
         let is_current = view.incarnation(node.broker) >= meta.own.incarnation && progress.has_data(&view, &meta);
+        if is_current || progress.meta_stall(&node, &view) >= META_RECOVERY_TIMEOUT {
+            node.meta_recovered.send_replace(true);
+        }
         if is_current && !pending.is_empty() && poll.is_multiple_of(ASK_EVERY) {
             let spare = spare(&node, &view, meta.own, &pending).await;
             pending.retain(|shard| !spare.contains(shard));
@@ -68,9 +74,18 @@ struct Progress {
     targets: BTreeMap<ShardId, u64>,
     /// The replicas that have caught up once. Under load they need not all be caught up at the same moment.
     filled: BTreeSet<ShardId>,
+    /// The view's position in the meta shard's log, and when it was first seen.
+    meta_position: Option<(u64, Instant)>,
 }
 
 impl Progress {
+    /// How long the view has not advanced, and no snapshot of the meta shard has been on its way.
+    fn meta_stall(&mut self, node: &Node, view: &MetaView) -> Duration {
+        let is_receiving = Arc::strong_count(&node.meta_transfers) > 1;
+        self.meta_position.take_if(|(position, _)| is_receiving || *position != view.position);
+        self.meta_position.get_or_insert_with(|| (view.position, Instant::now())).1.elapsed()
+    }
+
     /// The shards that may depend on this directory, and lack its data or its vote.
     fn pending(&mut self, node: &Node, view: &MetaView, own: ReplicaId) -> BTreeSet<ShardId> {
         let may_get_replicas =
@@ -95,7 +110,12 @@ impl Progress {
         }
         let metrics = hosted.raft.metrics();
         let metrics = metrics.borrow_watched();
-        let Some(committed) = metrics.cluster_committed.map(|id| id.index) else { return false };
+        let Some(committed) = metrics.cluster_committed else { return false };
+        // Until its first entry is committed, a new leader's commit index can lack an acknowledged revocation.
+        if hosted.shard == META_SHARD && committed.leader_id.term != metrics.vote.leader_id.term {
+            return false;
+        }
+        let committed = committed.index;
         let applied =
             if hosted.shard == META_SHARD { Some(view.position) } else { metrics.last_applied.map(|id| id.index) };
         let target = self.targets.entry(hosted.shard).or_insert(committed);

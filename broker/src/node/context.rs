@@ -82,6 +82,10 @@ pub(crate) struct Node {
     pub(crate) health: Mutex<Health>,
     /// The shards that still lack this broker's data or vote since its start; `None` once it has caught up.
     pub(crate) catching_up: Mutex<Option<BTreeSet<ShardId>>>,
+    /// Whether tokens may be checked against `meta`. After a start it lacks the latest revocations and key removals.
+    pub(crate) meta_recovered: watch::Sender<bool>,
+    /// Each incoming snapshot of the meta shard holds a clone.
+    pub(crate) meta_transfers: Arc<()>,
     /// What this broker waits for before it can take part, for people.
     waits_for: Mutex<Option<String>>,
     /// Everything that runs beside calls: a stopped broker must hold nothing of its directory any more.
@@ -171,6 +175,8 @@ impl Node {
             heartbeats: Notify::new(),
             health: Mutex::default(),
             catching_up: Mutex::new(Some(BTreeSet::new())),
+            meta_recovered: watch::Sender::new(false),
+            meta_transfers: Arc::default(),
             waits_for: Mutex::default(),
             tasks: Mutex::default(),
         })

@@ -85,7 +85,10 @@ impl Peer for PeerService {
         let mut inbound = request.into_inner();
         let announced = Announced::new(inbound.message().await?.and_then(|chunk| chunk.head))?;
         let answer = match self.snapshot_target(&announced)? {
-            Ok(hosted) => self.receiver(&hosted).receive(announced, inbound).await?,
+            Ok(hosted) => {
+                let _transfer = (hosted.shard == META_SHARD).then(|| self.node.meta_transfers.clone());
+                self.receiver(&hosted).receive(announced, inbound).await?
+            }
             Err(error) => SnapshotAnswer { vote: None, error: Some(error) },
         };
         if answer.error.is_none() {

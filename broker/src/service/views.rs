@@ -3,8 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::{FutureExt, StreamExt};
-use openraft::async_runtime::WatchReceiver;
-use stentor_proto::{ids::META_SHARD, internal::PlacementView, reason::Reason};
+use stentor_proto::{internal::PlacementView, reason::Reason};
 use stentor_transport::view::Encoder;
 use tonic::Status;
 
@@ -17,29 +16,14 @@ use crate::node::{
 /// Changes of leaders are told together.
 const LEADERS_SETTLE: Duration = Duration::from_millis(100);
 
-/// Counted from the broker's start. Recovery needs a quorum, and an operator who rescues a lost one needs a gateway.
-const RECOVERY_TIMEOUT: Duration = Duration::from_secs(20);
-const RECOVERY_POLL_INTERVAL: Duration = Duration::from_millis(20);
-
-/// Holds `views` back while the meta shard is recovering. After a crash it starts from its last checkpoint, and a new gateway
-/// would accept the tokens and keys that were revoked since.
+/// Holds `views` back until `Node::meta_recovered` is set.
 pub(super) fn after_recovery(node: Arc<Node>, views: Outgoing<PlacementView>) -> Outgoing<PlacementView> {
     let recovery = async move {
-        while node.started.elapsed() < RECOVERY_TIMEOUT && !has_recovered(&node) {
-            if node.stop.is_cancelled() {
-                return futures_util::stream::empty().boxed();
-            }
-            tokio::time::sleep(RECOVERY_POLL_INTERVAL).await;
-        }
-        views
+        let mut recovered = node.meta_recovered.subscribe();
+        let has_recovered = node.stop.run_until_cancelled(recovered.wait_for(|it| *it)).await.is_some();
+        if has_recovered { views } else { futures_util::stream::empty().boxed() }
     };
     Box::pin(recovery.flatten_stream())
-}
-
-/// Whether the view has the whole log, and therefore every entry that this broker had applied before its start.
-fn has_recovered(node: &Node) -> bool {
-    let (Some(view), Some(meta)) = (node.meta.view(), node.replicas.get(META_SHARD)) else { return false };
-    meta.raft.metrics().borrow_watched().last_log_index.is_some_and(|index| view.position >= index)
 }
 
 /// The view, and then its changes. A gateway that reads slowly gets several changes as one.

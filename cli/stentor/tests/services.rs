@@ -6,7 +6,7 @@ use serde_json::json;
 use stentor_proto::v1::{
     self, Send, SendAnswer, messages_client::MessagesClient, presence_client::PresenceClient, send_answer::Answer,
 };
-use stentor_transport::status::to_refusal;
+use stentor_transport::{grpc::slow_channel, status::to_refusal};
 use tonic::{Status, body::Body, codegen::http};
 use tower::ServiceExt;
 
@@ -168,7 +168,9 @@ async fn unnumbered_streams_that_fill_a_shards_queue_are_slowed_and_not_refused(
     // Their first sends alone exceed the queue.
     let streams = (0..150).map(async |_| {
         let request = with_token(stream::iter(vec![send.clone(); 2]), &token);
-        let responses = MessagesClient::new(cluster.channel("gateway-1")).send_stream(request).await.unwrap();
+        // So many handshakes at once can exceed the connect timeout between nodes.
+        let channel = slow_channel(cluster.quic("gateway-1"), &cluster.tls).unwrap();
+        let responses = MessagesClient::new(channel).send_stream(request).await.unwrap();
         let seqs: Vec<_> = responses.into_inner().map(|it| seq(it.unwrap()).unwrap()).collect().await;
         assert!(seqs.len() == 2 && seqs.is_sorted(), "{seqs:?}");
     });

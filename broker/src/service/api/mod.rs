@@ -108,7 +108,13 @@ impl Cluster for Api {
     }
 
     fn verify_token(&self, bearer: &str) -> Result<Caller, Refusal> {
+        let has_recovered = *self.node.meta_recovered.borrow();
         let view = self.node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
+        if !has_recovered {
+            return Err(
+                Reason::Unavailable.with("the broker is catching up after its start, or waits 15 s for a quorum")
+            );
+        }
         let (token, target) = ForApp::split(bearer)?;
         let mut caller = self.node.unknown_keys.verify(&view.keys, token, self.node.host.wall_ms())?;
         if let Some(target) = target {
