@@ -12,7 +12,7 @@ module=stentor.invalid/stentor.git/clients/go
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -n 1)
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
-command -v go >/dev/null || PATH=$(scripts/go.sh):$PATH || exit
+PATH=$(scripts/go.sh):$PATH || exit
 
 # Shows a command's output only if it fails.
 quietly() {

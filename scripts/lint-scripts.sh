@@ -4,8 +4,6 @@ set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 . scripts/steps.sh
 
-# One release under both of its names. Compiling it takes more than a minute.
-staticcheck_package=staticcheck=2026.1 staticcheck_module=honnef.co/go/tools/cmd/staticcheck@v0.7.0
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/stentor/tools
 
 # Tracked and new files that match a pattern.
@@ -18,8 +16,8 @@ files() {
 lint_python() {
   local bin folder typed status=0
   bin=$(scripts/python.sh) && bin=${bin%/*} || return
-  "$bin/ruff" check --quiet --no-cache --line-length 120 --extend-select B,I,UP "$@" || status=1
-  "$bin/ruff" format --quiet --no-cache --line-length 120 --diff "$@" || status=1
+  "$bin/ruff" check --quiet --no-cache --target-version py315 --line-length 120 --extend-select B,I,UP "$@" || status=1
+  "$bin/ruff" format --quiet --no-cache --target-version py315 --line-length 120 --diff "$@" || status=1
   # Test cases and their fixtures need no annotations.
   typed=$(printf '%s\n' "$@" | grep -vE '/tests/|/test_[^/]*$|^tests/backends/|^tests/grpc/|^tests/xmpp/' && echo tests/xmpp/conformance.py)
   # One run per folder, since scripts in different folders may share a name.
@@ -31,13 +29,13 @@ lint_python() {
 }
 
 lint_go() {
-  local folder prefix status=0 staticcheck=(go run "$staticcheck_module")
-  if prefix=$(scripts/prebuilt.sh "$staticcheck_package"); then staticcheck=("$prefix/bin/staticcheck"); fi
-  command -v go >/dev/null || PATH=$(scripts/go.sh):$PATH || return
+  local folder staticcheck status=0
+  staticcheck=$(scripts/go.sh honnef.co/go/tools/cmd/staticcheck@v0.8.2) || return
+  PATH=$(scripts/go.sh):$PATH || return
   [ -z "$("$(go env GOROOT)/bin/gofmt" -d "$@" 2>&1 | tee >(cat >&2))" ] || status=1
   # Fewer garbage collections shorten the first compilation of the dependencies.
   while read -r folder; do
-    (cd "$folder" && export GOGC=400 && go vet . && "${staticcheck[@]}" .) || status=1
+    (cd "$folder" && export GOGC=400 && go vet . && "$staticcheck" .) || status=1
   done < <(dirname "$@" | sort -u)
   return "$status"
 }

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The device SDKs for Kotlin and Swift (docs/sdks/phones.md). Kotlin needs Java 17 and Maven. tests/phones.sh tests them.
+# The device SDKs for Kotlin and Swift (docs/sdks/phones.md). Kotlin needs Java 25 and Maven. tests/phones.sh tests them.
 #   generate     writes the generated sources, after a change of clients/ffi
 #   check        checks that they are current, and lints the Kotlin sources
 #   fix          formats them

@@ -208,9 +208,9 @@ class Command:
     about: str
     usage: str
     options: list[tuple[str, str]]
-    subcommands: list["Command"]
+    subcommands: list[Command]
 
-    def walk(self) -> Iterator["Command"]:
+    def walk(self) -> Iterator[Command]:
         yield self
         for subcommand in self.subcommands:
             yield from subcommand.walk()

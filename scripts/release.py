@@ -55,7 +55,7 @@ def npm_advisories() -> str:
     audit = attempt("scripts/web.sh", "npm", "audit", "--json")
     try:
         found = json.loads(audit.stdout[audit.stdout.index("{") :])["vulnerabilities"]
-    except (ValueError, KeyError):
+    except ValueError, KeyError:
         print(audit.stderr.strip(), file=sys.stderr)
         return f"npm packages: {NOT_CHECKED}, the registry does not answer audits"
     if found:

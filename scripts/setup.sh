@@ -19,7 +19,7 @@ have_libclang() {
 }
 
 if ! command -v cargo >/dev/null; then
-  echo "setup: cargo is missing; install Rust 1.91 or newer with rustup (https://rustup.rs)" >&2
+  echo "setup: cargo is missing; install Rust 1.100 or newer with rustup (https://rustup.rs)" >&2
   exit 1
 fi
 
@@ -48,6 +48,10 @@ if [ "${1:-}" = test ] || [ "${1:-}" = browsers ]; then
   PATH=$PATH:/usr/sbin:/sbin command -v ip >/dev/null || packages+=(iproute2)
 fi
 if [ "${1:-}" = test ] || [ "${1:-}" = verify ]; then
+  if ! python3 -c 'import sys; sys.exit(sys.version_info < (3, 15))' 2>/dev/null; then
+    echo "setup: the checks need Python 3.15 or newer as python3" >&2
+    exit 1
+  fi
   python3 -c 'import ensurepip' 2>/dev/null || packages+=(python3-venv)
   command -v javac >/dev/null || packages+=(default-jdk-headless)
   command -v mvn >/dev/null || packages+=(maven)

@@ -11,9 +11,9 @@ if [ "${1:-}" != clippy ]; then
   step "format, lints and types of TypeScript" scripts/web.sh check
   step "WebAssembly module is current" scripts/wasm.sh check
   step "one feature set" scripts/features.sh
-  step "Dockerfile's Rust version" scripts/oldest-rust.sh tag
+  step "Dockerfile's Rust version" grep -qF "BASE=rust:$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml)-" deploy/image/Dockerfile
   step "ignored tests and features have soak steps" python3 tests/soak/covered.py
-  step "lints of C" cc -c -o /dev/null -O1 -Wall -Wextra -Werror chaos/src/cluster/table/shim.c
+  step "lints of C" cc -std=gnu23 -c -o /dev/null -O1 -Wall -Wextra -Werror chaos/src/cluster/table/shim.c
   scripts/lint-scripts.sh || failed=$((failed + 1))
   scripts/phones.sh check || failed=$((failed + 1))
   step dependencies scripts/deny.sh

@@ -6,6 +6,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
+# The newest one for which conda-forge has this target. The module's sources must compile with it.
 rust=1.96.0
 target=wasm32-unknown-unknown
 module=clients/web/wasm/stentor-mls.wasm
@@ -51,7 +52,7 @@ build() {
   cargo fetch --quiet "${crate[@]}"
   for registry in "${CARGO_HOME:-$HOME/.cargo}"/registry/src/*/; do flags+=("--remap-path-prefix=$registry="); done
   CARGO_ENCODED_RUSTFLAGS=$(IFS=$'\x1f' && echo "${flags[*]}") \
-    cargo rustc --release "${crate[@]}" -- -C link-arg=--strip-all
+    cargo rustc --release --ignore-rust-version "${crate[@]}" -- -C link-arg=--strip-all
   install -m 644 "$CARGO_TARGET_DIR/$target/release/stentor_mls_wasm.wasm" "$module"
   cargo tree "${crate[@]}" --edges normal,no-proc-macro --prefix none --format '{p}: {l}, {r}' |
     notice >"$(dirname "$module")/NOTICE.txt"

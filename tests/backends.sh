@@ -9,8 +9,8 @@
 . scripts/steps.sh
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/stentor
 here=$PWD/tests/backends projects=$cache/backends/projects
-# The system's Node, or else the one that scripts/web.sh brings.
-export PATH=$PATH:$cache/node/bin PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_ROOT_USER_ACTION=ignore
+# scripts/web.sh brings a Node if the system's is too old.
+export PATH=$cache/node/bin:$PATH PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_ROOT_USER_ACTION=ignore
 
 # A repository with the tags of a release.
 make_repository() {
@@ -19,10 +19,11 @@ make_repository() {
     "${git[@]}" commit --quiet --message release && "${git[@]}" tag "v$version" && "${git[@]}" tag "clients/go/v$version"
 }
 
-# python_project NAME CONSTRAINTS SOURCE
+# python_project NAME SOURCE
 python_project() {
   python3 -m venv --without-pip "$projects/$1" &&
-    "$python" -m pip --python "$projects/$1/bin/python" install --quiet --no-compile --constraint "$2" "$3" gevent==26.9.0
+    "$python" -m pip --python "$projects/$1/bin/python" install --quiet --no-compile \
+      --constraint scripts/backends/requirements.txt "$2" gevent==26.9.0
 }
 
 # go_project archive|git: the commands of docs/sdks/backends.md, and then the programs that the tests run.
@@ -69,8 +70,8 @@ install() {
   fi
   go_project "$go_source" &
   go_job=$!
-  step "Python SDK with the newest dependencies" python_project python "$here/newest.txt" "$wheel"
-  step "Python SDK with the oldest dependencies" python_project asyncio scripts/backends/requirements.txt "$other"
+  step "Python SDK from its wheel" python_project python "$wheel"
+  step "Python SDK from its source" python_project asyncio "$other"
   step "Node SDK from its archive" node_project
   step "Go SDK from its $go_source" wait "$go_job"
   ln -s "go-$go_source" "$projects/go"

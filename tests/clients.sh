@@ -9,7 +9,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 tools=$CARGO_TARGET_DIR/clients proto=$PWD/proto/proto here=$PWD/tests/clients
 # The system's Node, or else the one that scripts/web.sh brings.
-export PATH=$PATH:${XDG_CACHE_HOME:-$HOME/.cache}/stentor/node/bin
+export PATH=${XDG_CACHE_HOME:-$HOME/.cache}/stentor/node/bin:$PATH
 . scripts/steps.sh
 
 install_tools() {

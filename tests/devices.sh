@@ -8,7 +8,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . scripts/env.sh
 . scripts/steps.sh
 # The system's Node, or else the one that scripts/web.sh brings.
-export PATH=$PATH:${XDG_CACHE_HOME:-$HOME/.cache}/stentor/node/bin
+export PATH=${XDG_CACHE_HOME:-$HOME/.cache}/stentor/node/bin:$PATH
 
 pytest() { PYTHONPATH=tests "$(scripts/python.sh)" -m pytest -q --tb=short -p no:cacheprovider tests/devices "$@"; }
 

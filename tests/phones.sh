@@ -112,7 +112,7 @@ check_android() {
   kotlin >/dev/null
   maven --file "$sdk/pom.xml" dependency:copy-dependencies
   unzip -q "$(fetch "net.java.dev.jna:jna:$(basename "$sdk"/target/dependency/jna-*.jar .jar | cut -c5-):aar")" -d "$scratch/jna"
-  step "Android's API level 24" maven --file "$sdk/pom.xml" org.codehaus.mojo:animal-sniffer-maven-plugin:1.24:check \
+  step "Android's API level 24" maven --file "$sdk/pom.xml" org.codehaus.mojo:animal-sniffer-maven-plugin:1.30.0:check \
     -Danimal.sniffer.signature=net.sf.androidscents.signature:android-api-level-24:7.0_r2
   step "JNA on pages of 16 KB" fits_large_pages "$scratch/jna/jni/arm64-v8a/libjnidispatch.so"
   step "R8" shrinks "$sdk"
@@ -120,12 +120,13 @@ check_android() {
 }
 
 # No NDK or Apple SDK is needed, because C files become empty objects and `cargo check` links nothing.
+# The toolchain is the newest of conda-forge, which has no standard library for these targets.
 targets() {
-  local rust=1.93.1 triple
+  local rust=1.96.0 triple
   local prefix=$cache/rust-phones-$rust
   [ -x "$prefix/bin/cargo" ] ||
     micromamba create --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge --no-deps "rust=$rust" \
-      rust-std-{x86_64-unknown-linux-gnu,aarch64-linux-android,aarch64-apple-ios}"=$rust"
+      rust-{src,std-x86_64-unknown-linux-gnu}"=$rust"
   mkdir -p "$prefix/iPhoneOS.sdk"
   cat >"$prefix/cc" <<'END'
 #!/bin/sh
@@ -135,8 +136,8 @@ END
   chmod +x "$prefix/cc"
   for triple in aarch64-linux-android aarch64-apple-ios; do
     step "types for $triple" env -u CARGO_BUILD_RUSTFLAGS -u RUSTC_WRAPPER "PATH=$prefix/bin:$PATH" "TARGET_CC=$prefix/cc" TARGET_AR=ar \
-      "SDKROOT=$prefix/iPhoneOS.sdk" IPHONEOS_DEPLOYMENT_TARGET=15.0 \
-      cargo check --quiet --locked -p stentor-ffi --target "$triple" --target-dir "$cache/phones/target"
+      "SDKROOT=$prefix/iPhoneOS.sdk" IPHONEOS_DEPLOYMENT_TARGET=15.0 RUSTC_BOOTSTRAP=1 \
+      cargo check -Zbuild-std --ignore-rust-version --quiet --locked -p stentor-ffi --target "$triple" --target-dir "$cache/phones/target"
   done
 }
 

@@ -87,7 +87,7 @@ async fn one_snapshot_is_enough_although_the_log_exceeds_its_limit() {
     }
     let ann = cluster.caller(0, "ann");
     let keep_sending = async {
-        for n in 0.. {
+        for n in 0..u32::MAX {
             let key = format!("small-{n}");
             eventually("a send is acknowledged", || async { ann.send("general", &key, "x").await.ok() }).await;
             tokio::time::sleep(Duration::from_millis(10)).await;

@@ -4,7 +4,7 @@
 use std::{io, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
-use rand::{Rng, RngCore};
+use rand::{Rng, RngExt};
 use stentor_engine::session::client::{Backoff, Draws};
 use stentor_proto::{
     Message,

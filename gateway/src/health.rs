@@ -21,7 +21,7 @@ pub(crate) async fn run(core: Arc<Core>) {
     let mut health = Health::default();
     let (started, mut has_begun, mut lacks_placement) = (Instant::now(), false, false);
     let mut told_devices = 0;
-    for round in 0u32.. {
+    for round in 0..u32::MAX {
         if round.is_multiple_of(TELL_ROUNDS) {
             let devices = core.metrics.connections.get() as u32;
             if std::mem::replace(&mut told_devices, devices) != devices {

@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration, vec};
 use arc_swap::ArcSwap;
 use futures_util::{Stream, stream};
 use parking_lot::Mutex;
-use rand::Rng;
+use rand::RngExt;
 use stentor_api::{Uplink, Uplinks};
 use stentor_engine::limits;
 use stentor_proto::{

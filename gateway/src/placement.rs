@@ -63,7 +63,7 @@ pub(crate) async fn watch(core: Arc<Core>, tls: ClientTls) {
 
 /// Tells a broker, each time another one, of which apps a `kid` was unknown. Clients retry, so a lost request is repeated.
 async fn request_keys(core: Arc<Core>, tls: ClientTls) {
-    for turn in 0usize.. {
+    for turn in 0..usize::MAX {
         let apps = core.unknown_keys.take_all().await;
         let brokers = core.brokers();
         let reachable: Vec<_> = brokers.iter().filter(|broker| core.links.is_up(broker.id)).collect();
@@ -89,7 +89,7 @@ struct Watcher {
 /// Asks one broker after the other, beginning with that at a place, and others than those who ask beside it.
 async fn ask(core: Arc<Core>, tls: ClientTls, watcher: Watcher) {
     let mut failures = 0;
-    for turn in 0usize.. {
+    for turn in 0..usize::MAX {
         // Those of the configuration first: they are there before anything else is known.
         let mut places = core.config.first_contacts();
         for known in core.brokers().iter() {

@@ -40,7 +40,7 @@ async fn follow(core: &Core, probes: &Probes, health: Option<&Health>) {
     tracing::info!(target: NEWS, event = "ready", cluster = core.cluster_id(), "{} is ready", core.config.name);
     set_ready(probes, health, true).await;
     let (mut state, mut published) = (CutOff::default(), None);
-    for check in 0u64.. {
+    for check in 0..u64::MAX {
         tokio::time::sleep(INTERVAL).await;
         if published == Some((0, false)) && core.links.up() == core.brokers().len() && check % IDLE_CHECKS > 0 {
             continue;

@@ -117,23 +117,38 @@ macro_rules! text_id {
 
 text_id!(
     /// A tenant's name.
-    AppId, "app", MAX_APP_BYTES, false
+    AppId,
+    "app",
+    MAX_APP_BYTES,
+    false
 );
 text_id!(
     /// An account of an app. Case-sensitive; any printable text except `/`.
-    UserId, "user id", MAX_USER_BYTES, false
+    UserId,
+    "user id",
+    MAX_USER_BYTES,
+    false
 );
 text_id!(
     /// One installation of a client of a user.
-    DeviceId, "device id", MAX_DEVICE_BYTES, false
+    DeviceId,
+    "device id",
+    MAX_DEVICE_BYTES,
+    false
 );
 text_id!(
     /// A conversation of an app; a direct one is `direct/<a>/<b>` with its users in byte order.
-    ConversationId, "conversation id", MAX_CONVERSATION_BYTES, true
+    ConversationId,
+    "conversation id",
+    MAX_CONVERSATION_BYTES,
+    true
 );
 text_id!(
     /// An idempotency key chosen by the caller.
-    ClientId, "client id", MAX_CLIENT_ID_BYTES, true
+    ClientId,
+    "client id",
+    MAX_CLIENT_ID_BYTES,
+    true
 );
 
 /// The prefix reserved for the ids of direct conversations.

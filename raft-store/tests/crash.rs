@@ -14,7 +14,7 @@ use openraft::{
     RaftLogReader,
     storage::{RaftLogStorage, RaftStateMachine},
 };
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use stentor_proto::ids::ShardId;
 use stentor_raft_store::{Store, wire::log_id};
 use support::{Model, Replica, SHARDS, open_quiet, slots_of};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use openraft::storage::RaftStateMachine;
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use stentor_engine::{command, key::Entity, split, user};
 use stentor_proto::{
     ids::{AppId, DeviceId, ShardId, Slot, UserId},

@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 
 use openraft::EntryPayload;
-use rand::{Rng, SeedableRng, rngs::StdRng, seq::SliceRandom};
+use rand::{RngExt, SeedableRng, rngs::StdRng, seq::SliceRandom};
 use stentor_engine::{apply, command, key::Entity};
 use stentor_proto::{
     bundle::Builder,

@@ -9,7 +9,7 @@ use std::{
 };
 
 use openraft::{RaftLogReader, storage::RaftLogStorage};
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use stentor_proto::ids::{ReplicaId, ShardId};
 use stentor_raft_store::{OpenError, ReplicaReport, StoreError, types::Vote, wire::log_id};
 use support::{Quiet, Replica, SLOTS, config, copy, open, open_quiet};

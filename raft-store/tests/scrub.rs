@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use openraft::storage::RaftLogStorage;
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use stentor_engine::{
     command,
     scrub::{Policy, SMALL_STORE_BYTES},

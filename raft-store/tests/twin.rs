@@ -7,7 +7,7 @@ use openraft::{
     RaftLogReader, RaftSnapshotBuilder,
     storage::{RaftLogStorage, RaftStateMachine},
 };
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use stentor_proto::ids::{BrokerId, Incarnation, ShardId};
 use stentor_raft_store::{DiskFaults, Identity, MemoryDisk, OpenError, Store, wire::log_id};
 use support::{Model, Replica, SLOTS, open_twin, simulate};

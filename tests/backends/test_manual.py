@@ -76,7 +76,7 @@ def has(value, wanted):
     if isinstance(wanted, dict):
         return isinstance(value, dict) and all(has(value.get(key), part) for key, part in wanted.items())
     if isinstance(wanted, list):
-        return isinstance(value, list) and len(value) == len(wanted) and all(map(has, value, wanted))
+        return isinstance(value, list) and len(value) == len(wanted) and all(map(has, value, wanted, strict=False))
     return value == wanted
 
 

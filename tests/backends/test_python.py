@@ -111,27 +111,6 @@ forked.set()
 subscription.close()
 """
 
-FORK_WARNINGS = """
-import warnings
-
-def warnings_of(action):
-    with warnings.catch_warnings(record=True) as caught:
-        warnings.simplefilter("always")
-        action()
-    return sum("grpcio 1.82.1 or later" in str(warning.message) for warning in caught)
-
-def fork():
-    in_child(lambda: None)
-
-backend = backend_of(Backend)
-assert warnings_of(fork) == 0
-assert warnings_of(lambda: backend.as_user("ann").messages.send(message)) == 0
-assert warnings_of(lambda: subprocess.run(["true"], check=True)) == 0
-assert warnings_of(fork) == expected
-backend.close()
-assert warnings_of(fork) == 0
-"""
-
 GEVENT = """
 ann = backend_of(Backend).as_user("ann")
 
@@ -228,13 +207,7 @@ def test_forks_threads_event_loops_and_closing(sdks, project):
     ids=["asyncio", "threads", "gevent", "late-gevent"],
 )
 def test_a_forked_worker_works_or_gets_an_error(sdks, program):
-    """Only with the newest grpcio, since the oldest can crash at a fork."""
     run("python", program, sdks["python"].command()["backend"], sdks["python"].group())
-
-
-@pytest.mark.parametrize(("project", "count"), [("python", 0), ("asyncio", 1)], ids=["newest", "oldest"])
-def test_only_an_old_grpcio_warns_of_a_fork_with_an_open_channel(sdks, project, count):
-    run(project, f"{SETUP}expected = {count}{FORK_WARNINGS}", sdks[project].command()["backend"], sdks[project].group())
 
 
 def test_a_handler_that_has_not_run_acknowledges_nothing(sdks):

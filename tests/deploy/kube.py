@@ -50,7 +50,7 @@ def eventually(action: Callable[[], object], within_s: int = 90) -> None:
         try:
             action()
             return
-        except (Failed, subprocess.TimeoutExpired):
+        except Failed, subprocess.TimeoutExpired:
             if time.monotonic() > deadline:
                 raise
             time.sleep(1)

@@ -1,6 +1,6 @@
 // The checks of the change feed on real processes; tests/feed.sh runs it.
 import { parseArgs } from "node:util";
-import { Cluster, exitOnSignals } from "../../web/tests/dist/cluster.js";
+import { Cluster, exitOnSignals } from "../../web/tests/support/cluster.ts";
 import { cpu } from "./cpu.mjs";
 import { faults } from "./faults.mjs";
 
@@ -9,7 +9,7 @@ const OPTIONS = {
   only: ["", "run one part: faults (with parking), or cpu"],
   kills: ["20", "kills of consumers, workers and leaders, in turn"],
   rate: ["500", "messages per second during the kills"],
-  kafka: ["on", "off: without Kafka, which needs Java 17 and Maven"],
+  kafka: ["on", "off: without Kafka, which needs Java 25 and Maven"],
   rounds: ["6", "runs of each CPU measurement"],
   seconds: ["10", "the length of one run"],
   "cpu-rate": ["20000", "sends per second in a run"],

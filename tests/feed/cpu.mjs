@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { STENTOR, until } from "../../web/tests/dist/cluster.js";
+import { STENTOR, until } from "../../web/tests/support/cluster.ts";
 import { total } from "./faults.mjs";
 
 const MODES = ["off", "idle group", "reading consumer"];

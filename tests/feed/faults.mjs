@@ -6,7 +6,7 @@ import { createServer } from "node:http";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Webhook } from "standardwebhooks";
-import { run, STENTOR, until } from "../../web/tests/dist/cluster.js";
+import { run, STENTOR, until } from "../../web/tests/support/cluster.ts";
 
 const CONVERSATIONS = Array.from({ length: 12 }, (_, n) => `room-${n}`);
 const PARKED_FOR_MS = 20_000;

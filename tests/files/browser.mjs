@@ -5,7 +5,7 @@ import { copyFileSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { chromium } from "@playwright/test";
-import { until } from "../../web/tests/dist/cluster.js";
+import { until } from "../../web/tests/support/cluster.ts";
 import { GATEWAYS, MB, onPath } from "./site.mjs";
 
 /** A TCP relay that passes on `limit` bytes of its clients, so that a kill always falls into the upload. */

@@ -5,7 +5,7 @@ import { createWriteStream, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { parseArgs } from "node:util";
-import { exitOnSignals, run } from "../../web/tests/dist/cluster.js";
+import { exitOnSignals, run } from "../../web/tests/support/cluster.ts";
 import { openFiles, uploadThroughKills, withPage } from "./browser.mjs";
 import { GATEWAYS, MB, onPath, randomContent, Site } from "./site.mjs";
 

@@ -8,7 +8,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "
 import { delimiter, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { promisify } from "node:util";
-import { Cluster, run, until } from "../../web/tests/dist/cluster.js";
+import { Cluster, run, until } from "../../web/tests/support/cluster.ts";
 
 export const MB = 1_000_000;
 export const GATEWAYS = ["gateway-1", "gateway-2"];

@@ -7,7 +7,7 @@ import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import { Cluster, exitOnSignals, STENTOR } from "../../web/tests/dist/cluster.js";
+import { Cluster, exitOnSignals, STENTOR } from "../../web/tests/support/cluster.ts";
 
 const cluster = new Cluster();
 const [dir, kafkaDir] = [cluster.dir, join(cluster.dir, "kafka")];

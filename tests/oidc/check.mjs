@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { Client } from "../../clients/web/dist/node.js";
-import { run, STENTOR } from "../../web/tests/dist/cluster.js";
+import { run, STENTOR } from "../../web/tests/support/cluster.ts";
 import { ca, dir, eventually, request, startCluster } from "./site.mjs";
 
 const provider = await import(`./${process.argv[2]}.mjs`);

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import https from "node:https";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Cluster, exitOnSignals } from "../../web/tests/dist/cluster.js";
+import { Cluster, exitOnSignals } from "../../web/tests/support/cluster.ts";
 
 exitOnSignals();
 export const cluster = new Cluster();

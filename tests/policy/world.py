@@ -56,10 +56,10 @@ class World(Cluster):
         # A gateway that knows this bot has all earlier changes too.
         self.shop = self.bot("shop")
 
-    def user(self, name: str, *flags: str) -> "Caller":
+    def user(self, name: str, *flags: str) -> Caller:
         return Caller(self, name, self.run("token", "--user", name, "--device", "desk", *flags).strip())
 
-    def bot(self, name: str) -> "Caller":
+    def bot(self, name: str) -> Caller:
         scopes = [f"BOT_SCOPE_{scope}" for scope in ("SEND", "RECEIVE", "PAYMENTS")]
         bot = Caller(self, name, self.admin("Admin/CreateBot", user=name, scopes=scopes)["token"])
         until(lambda: bot.outcome("Bots/GetMe") == "ok", what="the bot's token")
@@ -89,7 +89,7 @@ class Caller:
             return str(error.reason)
         return "ok"
 
-    def group(self, *others: "Caller") -> str:
+    def group(self, *others: Caller) -> str:
         participants = [other.name for other in others]
         return str(
             self("Conversations/Create", kind="CONVERSATION_KIND_GROUP", participants=participants)["conversation"]

@@ -92,4 +92,4 @@ class Report:
             failures = "; ".join(figure.failures())
             rows.append([figure.name, figure.unit, *values, f"FAILED {failures}" if failures else "ok" * is_judged])
         widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-        return "\n".join("  ".join(map(str.ljust, row, widths)).rstrip() for row in rows)
+        return "\n".join("  ".join(map(str.ljust, row, widths, strict=False)).rstrip() for row in rows)

@@ -19,7 +19,6 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import TypeVar
 
 from harness import Results, Row, conduct, cpu_s, install, log, running
 from main import positive
@@ -34,7 +33,6 @@ FAILOVER_RATE = 200
 PEAK, IDLE = "peak, messages/s", "idle, server CPU in ms/s"
 
 Figures = dict[str, float]
-Side = TypeVar("Side")
 
 
 def options() -> argparse.Namespace:
@@ -55,7 +53,7 @@ def options() -> argparse.Namespace:
     return args
 
 
-def alternate(sides: dict[str, Side], rounds: int, measure: Callable[[Side], Figures]) -> dict[str, Figures]:
+def alternate[Side](sides: dict[str, Side], rounds: int, measure: Callable[[Side], Figures]) -> dict[str, Figures]:
     """Measures the sides in turn, and returns the medians of each."""
     runs: dict[str, list[Figures]] = {name: [] for name in sides}
     for _ in range(rounds):

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs a real Kafka broker on loopback, for tests. It comes from Maven Central, and needs Java 17, Maven and OpenSSL.
+# Runs a real Kafka broker on loopback, for tests. It comes from Maven Central, and needs Java 25, Maven and OpenSSL.
 #   kafka.sh install                      installs it into the cache, and prints its folder; exits with 3 without Maven
 #   kafka.sh start DIR                    starts a broker with its data in DIR, and prints HOST:PORT when it is ready
 #   kafka.sh join DIR FIRST_DIR           starts broker 2 in the cluster of the first one, and prints HOST:PORT

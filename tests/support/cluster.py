@@ -21,10 +21,9 @@ from collections.abc import Callable, Mapping
 from contextlib import closing, suppress
 from functools import cached_property
 from pathlib import Path
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 Object = dict[str, Any]
-Value = TypeVar("Value")
 
 BROKERS = ("broker-1", "broker-2", "broker-3")
 # The TypeScript harness has the ports from 14,000, and the Rust tests those from 18,000.
@@ -47,7 +46,9 @@ class ApiError(Failure):
         self.reason = error["details"][0]["debug"]["reason"] if "details" in error else None
 
 
-def until(check: Callable[[], Value], timeout_s: float = 60, what: str = "a condition", every_s: float = 0.02) -> Value:
+def until[Value](
+    check: Callable[[], Value], timeout_s: float = 60, what: str = "a condition", every_s: float = 0.02
+) -> Value:
     """Polls until `check` returns something true, and returns that."""
     deadline = time.monotonic() + timeout_s
     while not (value := check()):

@@ -146,7 +146,7 @@ class Client:
                 return
             self.socket.settimeout(timeout)
             data = self.socket.recv(1 << 16)
-        except (ConnectionClosed, ConnectionError, ssl.SSLError):
+        except ConnectionClosed, ConnectionError, ssl.SSLError:
             data = b""
         self.closed = not data
         self.parser.feed(data)

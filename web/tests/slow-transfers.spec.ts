@@ -102,7 +102,7 @@ async function measure(cluster: Cluster, store: string, direction: string): Prom
   await ann.write(path, content);
   await cluster.call("Messages/Send", { conversation: "tea", files: [path.split(".").at(-1)] }, token);
   const [alone = []] = await crowd.time(ann, file);
-  for (let at = 0; at < TRANSFERS; ) {
+  for (let at = 0; at < TRANSFERS;) {
     const begin = (user: Tus) =>
       direction === "uploads" ? crowd.upload(user, at++) : crowd.download(user, at++, path);
     await Promise.all(users.map(begin));

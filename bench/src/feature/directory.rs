@@ -3,7 +3,7 @@
 use std::{ops::Range, time::Duration};
 
 use clap::Args;
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use serde::Serialize;
 use stentor_proto::{method::users, v1};
 

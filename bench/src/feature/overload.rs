@@ -234,7 +234,7 @@ impl Load {
 
     /// False if `change` refuses.
     fn update_retry_credit(&self, change: impl Fn(u64) -> Option<u64>) -> bool {
-        self.retry_credit.as_ref().is_none_or(|credit| credit.fetch_update(Relaxed, Relaxed, change).is_ok())
+        self.retry_credit.as_ref().is_none_or(|credit| credit.try_update(Relaxed, Relaxed, change).is_ok())
     }
 
     /// One call; true if it is in time. It fails when the budget denies a retry, as with gRPC's retry throttling.

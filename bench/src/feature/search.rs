@@ -10,7 +10,7 @@ use std::{
 use bytes::Bytes;
 use clap::Args;
 use rand::{
-    Rng, SeedableRng,
+    RngExt, SeedableRng,
     rngs::StdRng,
     seq::{IndexedRandom, SliceRandom},
 };

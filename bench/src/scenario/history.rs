@@ -8,7 +8,7 @@ use std::{
 
 use clap::Args;
 use futures_util::future::{join_all, try_join_all};
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use serde::{Deserialize, Serialize};
 use stentor_client::{Client, History, Item, Message};
 

@@ -17,7 +17,7 @@ use clap::Args;
 use futures_util::{FutureExt, StreamExt, TryStreamExt, future::join_all, stream};
 use parking_lot::Mutex;
 use rand::{
-    Rng, SeedableRng,
+    RngExt, SeedableRng,
     distr::{Distribution, weighted::WeightedIndex},
     rngs::StdRng,
     seq::index,

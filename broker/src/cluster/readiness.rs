@@ -57,7 +57,7 @@ pub(crate) async fn catch_up(node: Arc<Node>, is_new: bool) {
             pending.insert(META_SHARD);
         }
         let is_done = pending.is_empty();
-        *node.catching_up.lock() = Some(pending).filter(|_| !is_done);
+        *node.catching_up.lock() = (!is_done).then_some(pending);
         if is_done {
             return;
         }

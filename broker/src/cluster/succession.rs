@@ -1,7 +1,7 @@
 //! Starts elections early when the leader's broker has closed its connection. They begin with a pre-vote, which fails
 //! during the leader's lease, so a leader that others still reach is not disturbed.
 
-use rand::Rng;
+use rand::RngExt;
 
 use crate::{node::Node, replica::shard::HostedShard};
 

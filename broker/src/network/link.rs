@@ -11,7 +11,7 @@ use std::{
 
 use futures_util::{FutureExt, Stream, StreamExt};
 use parking_lot::Mutex;
-use rand::Rng;
+use rand::RngExt;
 use stentor_engine::{
     limits,
     session::client::{Backoff, Draws},

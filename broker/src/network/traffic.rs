@@ -81,7 +81,7 @@ pub(crate) fn frames(batch: PeerBatch) -> Option<Vec<PeerFrame>> {
 
 #[cfg(test)]
 mod tests {
-    use rand::{RngCore, SeedableRng, rngs::StdRng};
+    use rand::{Rng, SeedableRng, rngs::StdRng};
     use stentor_proto::internal::{AppendRequest, peer_frame};
 
     use super::*;

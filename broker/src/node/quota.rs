@@ -94,7 +94,7 @@ impl Reported {
 
     /// Counts one round, and returns whether the app is active in it.
     pub(crate) fn take_round(&self) -> bool {
-        self.active_rounds.fetch_update(Relaxed, Relaxed, |rounds| rounds.checked_sub(1)).is_ok()
+        self.active_rounds.try_update(Relaxed, Relaxed, |rounds| rounds.checked_sub(1)).is_ok()
     }
 }
 

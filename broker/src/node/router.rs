@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use rand::Rng;
+use rand::RngExt;
 use stentor_engine::{
     effect::Outcome,
     session::client::{Backoff, Draws},

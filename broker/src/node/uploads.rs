@@ -4,7 +4,7 @@
 use std::{pin::pin, time::Duration};
 
 use parking_lot::Mutex;
-use rand::Rng;
+use rand::RngExt;
 use stentor_engine::{
     command::target_shard_slot,
     conversation::files::quota::{FileBytes, Quotas, Verdict},

@@ -79,9 +79,9 @@ impl Query for ListLinksRequest {
             keys.extend([entity.participant(&by), entity.ban(&by)]);
         }
         let creators = cx.hosted.reader.rows(keys).await?;
-        let links = row.links.iter().zip(creators.chunks_exact(2)).map(|(link, rows)| {
-            let creator = if let Some(Row::Participant(row)) = &rows[0] { Some(row) } else { None };
-            let ban = if let Some(Row::Ban(row)) = &rows[1] { Some(row) } else { None };
+        let links = row.links.iter().zip(creators.as_chunks().0).map(|(link, [creator, ban])| {
+            let creator = if let Some(Row::Participant(row)) = creator { Some(row) } else { None };
+            let ban = if let Some(Row::Ban(row)) = ban { Some(row) } else { None };
             JoinLink {
                 suspended: guard::is_suspended(link, (head, access), (creator, ban), cx.now),
                 ..guard::told(link)

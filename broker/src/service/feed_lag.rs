@@ -17,11 +17,6 @@ struct Lag {
     entries: u64,
 }
 
-/// The encoder does not escape label values.
-fn label(text: &str) -> String {
-    text.replace('\\', "\\\\").replace('"', "\\\"")
-}
-
 pub(super) fn figures(node: &Node, out: &mut Figures<'_>) -> fmt::Result {
     let (now_ms, mut lags) = (node.wall_ms(), BTreeMap::<_, Lag>::new());
     let view = node.meta.view().unwrap_or_default();
@@ -29,7 +24,7 @@ pub(super) fn figures(node: &Node, out: &mut Figures<'_>) -> fmt::Result {
         let (term, surveys) = (hosted.leadership().term, hosted.effects.feeds.surveys.lock());
         for (app, survey) in surveys.apps.iter().filter(|(app, _)| surveys.term == term && view.keys.has_app(app)) {
             for consumer in &survey.consumers {
-                let labels = [("app", label(app.as_str())), ("consumer", label(&consumer.name))];
+                let labels = [("app", app.as_str().to_owned()), ("consumer", consumer.name.clone())];
                 let lag = lags.entry(labels).or_default();
                 lag.expired_shards += u64::from(consumer.saved < consumer.first);
                 lag.entries += consumer.lag_entries;

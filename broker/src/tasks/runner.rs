@@ -4,7 +4,7 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
-use rand::Rng;
+use rand::RngExt;
 use stentor_engine::{
     cluster_time::ClusterTime,
     key::Parts,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use parking_lot::Mutex;
-use rand::{RngCore, SeedableRng, rngs::StdRng};
+use rand::{Rng, SeedableRng, rngs::StdRng};
 use serde::Deserialize;
 use stentor_client::{ClientError, ConversationId, Create, Message, feed::Consumer};
 use stentor_proto::{ids::SLOTS, v1::FeedEntry};

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, fmt, net::IpAddr, time::Duration};
 
-use rand::{Rng, rngs::StdRng, seq::IndexedRandom};
+use rand::{RngExt, rngs::StdRng, seq::IndexedRandom};
 use stentor_raft_store::DiskError;
 use stentor_transport::sim::{Death, Latency, stream_of};
 use tokio::{task::JoinSet, time::Instant};
@@ -216,7 +216,7 @@ pub(super) fn ms(random: &mut StdRng, from: u64, to: u64) -> Duration {
 fn some(random: &mut StdRng, count: usize, most: usize) -> Vec<usize> {
     let all: Vec<usize> = (0..count).collect();
     let many = random.random_range(1..=most.clamp(1, count.max(1)));
-    let mut some: Vec<usize> = all.choose_multiple(random, many).copied().collect();
+    let mut some: Vec<usize> = all.sample(random, many).copied().collect();
     some.sort_unstable();
     some
 }

@@ -9,7 +9,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use rand::{Rng, rngs::StdRng};
+use rand::{RngExt, rngs::StdRng};
 use stentor_client::{Client, ConversationId, Create, History, Item, MemoryCursors, Message, Role, Seq};
 use stentor_proto::{
     ids::{SLOTS, Slot},
@@ -75,7 +75,7 @@ async fn repeat<T>(what: &str, attempt: impl AsyncFn() -> Result<T, String>) -> 
 /// Sends, and adds and removes Bob, until it is dropped.
 async fn write(ann: Arc<Client>, n: usize, mut random: StdRng, acknowledged: Arc<Mutex<Acknowledged>>) {
     let (id, bob) = (conversation(n), user("bob"));
-    for number in 0.. {
+    for number in 0..u32::MAX {
         sleep(ms(&mut random, 100, 900)).await;
         match random.random_range(0..5) {
             0 => _ = ann.add(&id, &bob, Role::Writer).await,

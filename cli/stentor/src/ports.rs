@@ -8,7 +8,7 @@ use std::{
     ops::RangeInclusive,
 };
 
-use rand::Rng;
+use rand::RngExt;
 use stentor_cli_core::failure::Failure;
 use stentor_transport::bind::{self, BindError};
 

@@ -6,7 +6,7 @@ use crate::support;
 use std::time::{Duration, Instant};
 
 use futures_util::future::try_join_all;
-use rand::{Rng, SeedableRng, rngs::StdRng, seq::SliceRandom};
+use rand::{RngExt, SeedableRng, rngs::StdRng, seq::SliceRandom};
 use stentor_client::{Client, ConversationId, Create, History, Item, Message, UserId};
 use support::processes::{Memory, Processes, cpu};
 

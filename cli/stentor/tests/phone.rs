@@ -54,7 +54,7 @@ impl Tokens {
         let (tokens, token) = (Arc::new(Self::default()), cluster.token("ann", "phone"));
         let own = Arc::clone(&tokens);
         let source = move || {
-            let is_given = own.left.fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1)).is_ok();
+            let is_given = own.left.try_update(Relaxed, Relaxed, |left| left.checked_sub(1)).is_ok();
             own.has_refused.fetch_or(!is_given, Relaxed);
             std::future::ready(if is_given { Ok(token.clone()) } else { Err("no network".into()) })
         };

@@ -62,7 +62,7 @@ impl Load {
             load.create(&id).await;
             let (ann, seen) = (load.ann.clone(), load.seen.clone());
             load.tasks.spawn(async move {
-                for n in 0.. {
+                for n in 0..u32::MAX {
                     send(&ann, &seen, &id, format!("message {n}")).await;
                     tokio::time::sleep(Duration::from_millis(20)).await;
                 }

@@ -22,8 +22,6 @@ use std::{
 
 use bytes::{Buf, BufMut};
 use parking_lot::Mutex;
-#[cfg(unix)]
-use rustix::fs::{FlockOperation, flock};
 use stentor_proto::ids::{ConversationId, SendNo, Seq};
 
 use super::{Change, CursorStore, Identity, Kept, StoreError, Table};
@@ -64,25 +62,8 @@ struct Lock(File);
 impl Drop for Lock {
     fn drop(&mut self) {
         // Closing the file is not enough while a child process that is starting has a copy of it.
-        #[cfg(unix)]
-        let _ = flock(&self.0, FlockOperation::Unlock);
-        #[cfg(not(unix))]
         let _ = self.0.unlock();
     }
-}
-
-/// `File::try_lock` always fails on Android before Rust 1.98.
-#[cfg(unix)]
-fn try_lock(file: &File) -> Result<(), fs::TryLockError> {
-    flock(file, FlockOperation::NonBlockingLockExclusive).map_err(|errno| match errno {
-        rustix::io::Errno::WOULDBLOCK => fs::TryLockError::WouldBlock,
-        errno => fs::TryLockError::Error(errno.into()),
-    })
-}
-
-#[cfg(not(unix))]
-fn try_lock(file: &File) -> Result<(), fs::TryLockError> {
-    file.try_lock()
 }
 
 #[derive(Debug)]
@@ -107,7 +88,7 @@ impl FileCursors {
         let lock_path = dir.join("lock");
         let lock = OpenOptions::new().create(true).truncate(false).write(true).open(&lock_path);
         let lock = lock.map_err(|e| failed(&lock_path, e))?;
-        match try_lock(&lock) {
+        match lock.try_lock() {
             Ok(()) => {}
             Err(fs::TryLockError::WouldBlock) => return Err(StoreError::InUse { path: dir.display().to_string() }),
             Err(fs::TryLockError::Error(e)) => return Err(failed(&lock_path, e)),

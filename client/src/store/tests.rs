@@ -1,6 +1,6 @@
 //! Tests of the cache and its file, without a session.
 
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use serde_json::{Value, json};
 use stentor_proto::v1::{self, event::Content};
 

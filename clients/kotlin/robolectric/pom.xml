@@ -15,7 +15,7 @@
     <dependency>
       <groupId>org.robolectric</groupId>
       <artifactId>robolectric</artifactId>
-      <version>4.14.1</version>
+      <version>4.19</version>
       <exclusions>
         <exclusion><groupId>org.robolectric</groupId><artifactId>nativeruntime-dist-compat</artifactId></exclusion>
       </exclusions>
@@ -44,7 +44,7 @@
       <plugin>
         <groupId>org.jetbrains.kotlin</groupId>
         <artifactId>kotlin-maven-plugin</artifactId>
-        <version>2.2.21</version>
+        <version>2.5.0</version>
       </plugin>
     </plugins>
   </build>

@@ -24,7 +24,7 @@ vi.mock("./device/tabs.js", () => ({
   },
 }));
 
-const turn = (): Promise<void> => new Promise(setImmediate);
+const turn = (): Promise<void> => new Promise((done) => setImmediate(done));
 const tokenOf = (sub: string): string => `.${btoa(JSON.stringify({ app: "a", sub, dev: "d" }))}.`;
 const posted = (type: Command["type"]): Command[] => tabs.posted.splice(0).filter((command) => command.type === type);
 

@@ -25,7 +25,7 @@ interface Case {
 }
 
 const cases: Case[] = JSON.parse(readFileSync(new URL("../../timeline-cases.json", import.meta.url), "utf8"));
-const turn = (): Promise<void> => new Promise(setImmediate);
+const turn = (): Promise<void> => new Promise((done) => setImmediate(done));
 
 /** Answers the first read, and no other. */
 class Server extends Emitter<Told> {

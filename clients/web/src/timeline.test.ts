@@ -15,7 +15,7 @@ import { isMessage } from "./wire/record.js";
 
 const { UNSPECIFIED, REPLY, EDIT, REACTION_ADDED, PINNED, UNPINNED, VOTED } = Relation;
 const RELATIONS = [UNSPECIFIED, UNSPECIFIED, REPLY, REPLY, EDIT, REACTION_ADDED, PINNED, UNPINNED, VOTED];
-const turn = (): Promise<void> => new Promise(setImmediate);
+const turn = (): Promise<void> => new Promise((done) => setImmediate(done));
 const hasLine = (event: Event): boolean => event.relation === UNSPECIFIED || event.relation === REPLY;
 
 class Conversation extends Emitter<Told> {

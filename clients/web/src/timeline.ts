@@ -507,7 +507,7 @@ export class Timeline extends Emitter<{ change: [] }> {
   async #recount(): Promise<void> {
     this.#found.clear();
     const fresh = new Map<bigint, Event>();
-    for (let [afterSeq, more] = [this.#from - 1n, true]; more && afterSeq < this.#to; ) {
+    for (let [afterSeq, more] = [this.#from - 1n, true]; more && afterSeq < this.#to;) {
       const page = await this.#page({ afterSeq, limit: this.#options.maxEvents });
       for (const event of page.events) if (event.seq <= this.#to && !isChange(event)) fresh.set(event.seq, event);
       [afterSeq, more] = [page.events.at(-1)?.seq ?? this.#to, page.more];

@@ -75,7 +75,7 @@ impl FeedHints {
                 register(FeedWait { shard: shard.0, app: app.to_string(), after, inbox: inbox.to_owned() }).await;
                 // A hint that came meanwhile may have used the registration up.
                 topic.send_if_modified(|topic| {
-                    topic.registered = Some((after, until)).filter(|_| hints.has_changed().is_ok_and(|it| !it));
+                    topic.registered = hints.has_changed().is_ok_and(|it| !it).then_some((after, until));
                     false
                 });
             }

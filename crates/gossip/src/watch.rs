@@ -55,7 +55,7 @@ impl Watchers {
 
     fn add(&mut self, gossip: &mut gossip::Gossip, key: &str, news: &Arc<News>) {
         gossip.watch(key);
-        let watchers = self.users.entry_ref(key).or_default();
+        let watchers = gossip::map::get_or_insert_with(&mut self.users, key, Vec::new);
         if let Err(at) = watchers.binary_search_by_key(&Arc::as_ptr(news), Arc::as_ptr) {
             watchers.insert(at, news.clone());
         }
@@ -115,7 +115,8 @@ impl Watch {
         {
             let mut state = self.gossip.0.state.lock();
             state.gossip.follow(app, slots.clone());
-            state.watchers.apps.entry_ref(app).or_default().push((slots.clone(), self.news.clone()));
+            gossip::map::get_or_insert_with(&mut state.watchers.apps, app, Vec::new)
+                .push((slots.clone(), self.news.clone()));
         }
         self.unfollow();
         self.followed = Some(Box::new((app.to_owned(), slots)));

@@ -31,7 +31,7 @@ impl Figures<'_> {
         Ok(())
     }
 
-    /// The same for things with several labels. The label values must be escaped.
+    /// The same for things with several labels.
     pub fn labelled<'l, L: EncodeLabelSet + 'l, N: EncodeGaugeValue>(
         &mut self,
         name: &str,

@@ -175,7 +175,7 @@ impl Cursors {
 
 #[cfg(test)]
 mod tests {
-    use rand::{Rng, SeedableRng, rngs::StdRng};
+    use rand::{RngExt, SeedableRng, rngs::StdRng};
     use stentor_engine::feed::MAX_NOTE_VALUE_BYTES;
     use stentor_proto::Message;
 

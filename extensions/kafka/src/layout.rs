@@ -50,7 +50,7 @@ mod tests {
         messages::{ApiVersionsResponse, MetadataResponse, ProduceResponse, SaslHandshakeResponse},
         protocol::Decodable,
     };
-    use rand::{Rng, SeedableRng, rngs::StdRng};
+    use rand::{RngExt, SeedableRng, rngs::StdRng};
 
     use super::*;
 

@@ -1,4 +1,4 @@
-//! Telegram's Bot API 10.3 as a translation to Stentor's own API (docs/features/telegram.md).
+//! Telegram's Bot API 10.5 as a translation to Stentor's own API (docs/features/telegram.md).
 //!
 //! It keeps no state, and leaves scopes, rates and permissions to [`stentor_api::Handlers`]. The gateway stores
 //! the bytes of files.

@@ -16,7 +16,9 @@ pub(super) trait Headers {
 
 impl<B> Headers for Response<B> {
     fn with(mut self, name: &str, value: impl ToString) -> Self {
-        if let (Ok(name), Ok(value)) = (HeaderName::try_from(name), HeaderValue::try_from(value.to_string())) {
+        if let (Ok(name), Ok(value)) =
+            (HeaderName::try_from(name), HeaderValue::try_from(value.to_string().into_bytes()))
+        {
             self.headers_mut().insert(name, value);
         }
         self

@@ -25,7 +25,7 @@ mod viewers;
 use std::{pin::pin, sync::Arc, time::Duration};
 
 use futures_util::FutureExt;
-use rand::Rng;
+use rand::RngExt;
 use stentor_engine::{
     limits,
     session::{

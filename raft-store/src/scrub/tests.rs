@@ -1,6 +1,6 @@
 //! A batch in a store with as many tables as 4 TB have. The tables are small, so the cost of their number shows.
 
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use stentor_engine::effect::Applied;
 
 use super::*;

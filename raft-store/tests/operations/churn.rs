@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use stentor_engine::{command, conversation::forget, effect::Outcome, key::Kind, rows::MOST};
 use stentor_proto::{
     internal::{change_participant::Change, command::Op, forget::Step, *},

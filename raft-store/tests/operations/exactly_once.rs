@@ -7,7 +7,7 @@ mod payments;
 
 use std::collections::BTreeSet;
 
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use stentor_engine::{
     command,
     effect::Outcome,

@@ -6,7 +6,7 @@ use std::{
     ops::Range,
 };
 
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use stentor_engine::{
     command,
     conversation::{forget, rtc},

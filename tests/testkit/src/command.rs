@@ -10,9 +10,9 @@ use serde_json::Value;
 
 use crate::next_ports;
 
-/// The binary that Cargo has built with this test program, which lies in the folder `deps` beside it.
+/// The binary that Cargo has built with this test program, which lies in `build/PACKAGE/HASH/out` beside it.
 pub(crate) fn binary() -> PathBuf {
-    std::env::current_exe().unwrap().parent().unwrap().with_file_name("stentor")
+    std::env::current_exe().unwrap().ancestors().nth(5).unwrap().join("stentor")
 }
 
 /// That binary with arguments, without the variables of the caller's environment that could steer it.

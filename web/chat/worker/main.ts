@@ -114,7 +114,7 @@ async function onButton(subject: Subject & Ring, action: "answer" | "decline"): 
   const { user, conversation, call } = subject;
   let page = await pageOf(subject);
   const result = page && action === "decline" ? undefined : await bringUp(subject);
-  for (const deadline = Date.now() + OPEN_MS; !page && Date.now() < deadline; ) {
+  for (const deadline = Date.now() + OPEN_MS; !page && Date.now() < deadline;) {
     await new Promise((resolve) => setTimeout(resolve, 100));
     page = await pageOf(subject);
   }

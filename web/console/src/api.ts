@@ -29,7 +29,7 @@ export const users = createClient(Users, transport);
 /** The app of this name, as a list of one or none. It reads only the pages near the name. */
 export async function findApp(name: string, options?: CallOptions): Promise<App[]> {
   const prefix = [...name].slice(0, -1).join("");
-  for (let after = prefix; ; ) {
+  for (let after = prefix; ;) {
     const { apps, next } = await admin.listApps({ after, limit: 100 }, options);
     const found = apps.filter(({ app }) => app === name);
     if (found.length > 0 || !next || !next.startsWith(prefix)) return found;

@@ -31,7 +31,7 @@ export interface Seen {
   live?: string[];
 }
 
-type Setup = [token: string, options: CallManagerOptions, client: Partial<ClientOptions>];
+type Setup = [token: string, options: CallManagerOptions, client: Partial<Omit<ClientOptions, "http">>];
 
 async function setUp([token, options, more]: Setup): Promise<void> {
   const load = (path: string): Promise<typeof import("@stentor/client") & typeof import("@stentor/client/calls")> =>

@@ -1,5 +1,5 @@
 // The cluster harness of the TypeScript and JavaScript suites: real processes on loopback. `STENTOR_BIN` names the binary.
-// It imports only Node's modules, so that `scripts/web.sh suite` can compile it alone for the programs in tests/.
+// It imports only Node's modules, and has only syntax that Node can strip, so that the programs in tests/ can import it.
 
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -129,8 +129,11 @@ export class Cluster {
   #claim?: ReturnType<typeof claimPorts>;
   #nextPort = PORTS.forNodes;
 
-  /** `enter` stands before each command, to run it in a network namespace. */
-  constructor(readonly enter: string[] = []) {
+  /** Stands before each command, to run it in a network namespace. */
+  readonly enter: string[];
+
+  constructor(enter: string[] = []) {
+    this.enter = enter;
     clusters.push(this);
   }
 

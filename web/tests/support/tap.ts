@@ -49,7 +49,7 @@ export class Tap {
   #pass(client: Socket, gateway: Socket): void {
     const chunks: Buffer[] = [];
     this.#streams.push(chunks);
-    client.on("data", (chunk) => {
+    client.on("data", (chunk: Buffer) => {
       chunks.push(chunk);
       if (this.#cuts) queueMicrotask(() => client.destroy() && gateway.end());
       this.#cuts = false;

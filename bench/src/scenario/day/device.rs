@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rand::{Rng, SeedableRng, rngs::StdRng};
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use stentor_client::{Client, ConversationId, Event, EventKind, Incoming, Seq, UserId};
 use tokio::{sync::watch, time::sleep_until};
 

@@ -73,6 +73,7 @@ pub struct DaySettings {
 #[derive(Debug)]
 pub struct DayLoad {
     day: Arc<Day>,
+    settings: DaySettings,
     plan: Plan,
     /// Aborted with the load.
     devices: JoinSet<()>,
@@ -115,7 +116,7 @@ impl DayLoad {
         let day = Arc::new(Day { model, laptops, bodies, searches: !settings.no_search });
         day.verify().await?;
         watch_presence(&day.model, &plan).await?;
-        Ok(Self { day, plan, devices })
+        Ok(Self { day, settings: *settings, plan, devices })
     }
 
     /// Ends all sessions.
@@ -133,7 +134,7 @@ impl Load for DayLoad {
         }
         let stop = Stop::default();
         stage.gather(1).await?;
-        let task = Arc::clone(&self.day).play(self.plan.clone(), stop.clone());
+        let task = Arc::clone(&self.day).play(Plan::new(&self.settings), stop.clone());
         Tasks::start([task]).measure(stage, &self.day.model.meters, &stop).await?;
         // The verification connects many devices at once, which must not count as the day's latency.
         let delivered = self.day.model.until_phones_have_all().await;

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rand::{Rng, SeedableRng, rngs::StdRng, seq::index};
+use rand::{RngExt, SeedableRng, rngs::StdRng, seq::index};
 
 use super::DaySettings;
 use crate::pace::Schedule;
@@ -41,7 +41,7 @@ pub(super) enum Action {
 }
 
 /// An endless Poisson process.
-#[derive(Debug, Clone)]
+#[derive(Debug)]
 pub(super) struct Plan {
     /// The users of each conversation.
     pub(super) members: Vec<Vec<usize>>,

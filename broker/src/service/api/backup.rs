@@ -91,7 +91,7 @@ pub(super) async fn read(node: &Node, asked: &ReadShardRequest) -> Result<Rows, 
             Ok(chunk) => {
                 let sent = if with_ledgers { chunk.rows } else { for_older_client(chunk.rows) };
                 let page = ReadShardResponse { rows: sent, position: position.encode(), ..Default::default() };
-                Some((Ok(page), Some(rows).filter(|_| !chunk.last)))
+                Some((Ok(page), (!chunk.last).then_some(rows)))
             }
             Err(error) => Some((Err(refused(Reason::Unavailable.with(error.to_string()))), None)),
         }
@@ -150,7 +150,7 @@ fn incremental(changes: Changes) -> Rows {
                     page.ranges.into_iter().map(|(from, end)| KeyRange { from: from.into(), end: end.into() });
                 let (rows, position) = (page.rows.into(), changes.position().encode());
                 let response = ReadShardResponse { rows, position, incremental: true, changed: changed.collect() };
-                Some((Ok(response), Some(changes).filter(|_| !page.last)))
+                Some((Ok(response), (!page.last).then_some(changes)))
             }
             Err(error) => Some((Err(refused(Reason::Unavailable.with(error.to_string()))), None)),
         }

@@ -103,6 +103,6 @@ fn place(conversation: &Conversation<'_>, right: Right<'_>, from: u64) -> Option
             let stay = membership.stays(user).iter().find(|stay| from < stay.to)?;
             Some(stay.from.max(from))
         }
-        Right::Nowhere => Some(0).filter(|_| from == 0),
+        Right::Nowhere => (from == 0).then_some(0),
     }
 }

@@ -5,7 +5,7 @@ mod rescue;
 
 use std::time::Duration;
 
-use rand::{Rng, rngs::StdRng};
+use rand::{RngExt, rngs::StdRng};
 use stentor_proto::{
     ids::Slot,
     internal::ShardPlacement,

@@ -3,7 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use rand::Rng;
+use rand::RngExt;
 use stentor_client::{Client, ClientError, ConversationId, Create, History, Item, MemoryCursors, Message, Seq};
 use stentor_proto::v1::RescueRequest;
 use stentor_transport::sim::stream_of;

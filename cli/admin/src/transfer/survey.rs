@@ -122,7 +122,7 @@ pub(super) fn survey(
     let (_, _, head) = parts::head(conversation.head);
     let source = XxHash3_64::oneshot_with_seed(source, &head);
     let survey = Survey { file: file.clone(), from: line.from, conversation, source, times, file_rows: Vec::new() };
-    let mut counted = Some(related).filter(|_| is_good);
+    let mut counted = is_good.then_some(related);
     checks.warnings.line = line.number;
     for _ in (0..survey.conversation.lacking_files).filter(|_| is_good) {
         checks.warnings.add(Caveat::Attachment, "a file is not imported; its message names it");

@@ -13,7 +13,7 @@ fn noise(bytes: u64) -> Vec<u8> {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
         b'0' + (state >> 58) as u8
     };
-    let line: Vec<u8> = (0..60_000).map(|_| letter()).chain([b'\n']).collect();
+    let line: Vec<u8> = (0..60_000).map(|_| letter()).chain(*b"\n").collect();
     line.repeat(bytes as usize / line.len())
 }
 

@@ -171,7 +171,7 @@ fn member(caller: &Caller) -> Bytes {
 
 impl State {
     pub(crate) fn create(&mut self, id: &str, users: &[&str], encrypted: bool) -> &mut Conversation {
-        let stays = users.iter().map(|user| (user.to_string(), vec![1..=u64::MAX])).collect();
+        let stays = users.iter().map(|user| (user.to_string(), Vec::from_iter(Some(1..=u64::MAX)))).collect();
         let mut conversation = Conversation { id: id.into(), stays, changes: 1, ..Conversation::default() };
         conversation.encrypted_seq = encrypted.into();
         conversation.append(EventHeader { kind: EventKind::Created.into(), ..self.header() }, Bytes::new());

@@ -5,10 +5,11 @@ import contextlib
 import inspect
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from typing import IO, Any, Generic, Self, TypeVar
+from typing import IO, Any, Self, TypeVar
 
 import grpc
 import grpc.aio
+from google.protobuf.message import Message
 
 from . import v1
 from ._answer import AsyncAnswerWriter
@@ -76,17 +77,17 @@ class AsyncBackend:
         self._limit, self._on_attempt = check_limit(max_concurrent_calls), on_attempt
         self._is_closed = False
 
-    def as_user(self, user: str, device: str = "") -> "AsyncClient":
+    def as_user(self, user: str, device: str = "") -> AsyncClient:
         """A client with the rights and rates of this user. Only send numbers and device settings need a `device`."""
         return AsyncClient(
             self, ShortTokens(self._signer, self._token_lifetime, user, device, admin=False), "user_sends", user
         )
 
-    def as_admin(self, user: str) -> "AsyncClient":
+    def as_admin(self, user: str) -> AsyncClient:
         """A client with an admin token. `user` is its name in events and in the audit log."""
         return AsyncClient(self, ShortTokens(self._signer, self._token_lifetime, user, "", admin=True), "calls")
 
-    def with_token(self, token: str | Callable[[], str | Awaitable[str]]) -> "AsyncClient":
+    def with_token(self, token: str | Callable[[], str | Awaitable[str]]) -> AsyncClient:
         """A client with a token from elsewhere, such as a feed group's. A function is called for each attempt."""
         return AsyncClient(self, lambda _renew: token if isinstance(token, str) else token(), "token_sends")
 
@@ -237,11 +238,11 @@ class AsyncClient(AsyncServices):
 
     def subscribe(
         self, request: v1.SubscribeRequest | None = None, *, on_error: OnError = log_error
-    ) -> "AsyncSubscription":
+    ) -> AsyncSubscription:
         """`on_error` hears of each error from which the subscription recovers."""
         return AsyncSubscription(self, StreamPosition(self._backend._gateways, request, on_error))
 
-    def watch_presence(self, request: v1.GetPresenceRequest, *, on_error: OnError = log_error) -> "AsyncPresenceWatch":
+    def watch_presence(self, request: v1.GetPresenceRequest, *, on_error: OnError = log_error) -> AsyncPresenceWatch:
         """The presence of all selected users, and then each change. After a reconnect, all of them come again."""
         return AsyncPresenceWatch(self, PresencePosition(self._backend._gateways, request, on_error))
 
@@ -328,7 +329,7 @@ async def _read(stream: Any) -> Any:
         raise silent_gateway() from None
 
 
-class _Stream(Generic[Response]):
+class _Stream[Response: Message]:
     def __init__(self, client: AsyncClient, position: Position[Response]) -> None:
         self._client, self._position = client, position
 

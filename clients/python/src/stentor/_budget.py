@@ -25,7 +25,7 @@ class RetryBudget:
     def first_attempt(self) -> None:
         self._credit = min(self._credit + _FIRST_ATTEMPT_CREDIT, _MAX_CREDIT)
 
-    def record(self, error: "StentorError | v1.Refusal | None", elapsed: float) -> None:
+    def record(self, error: StentorError | v1.Refusal | None, elapsed: float) -> None:
         """Takes the result of an attempt."""
         if error is not None and (error.reason == "OVERLOADED" or (error.retryable and elapsed >= _TIMEOUT_S)):
             self._overloaded = time.monotonic()

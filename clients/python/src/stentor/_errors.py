@@ -68,7 +68,7 @@ def error_of_http(status: int, headers: Message, body: bytes) -> StentorError:
     try:
         found = json.loads(body)
         message, until_ms = str(found["message"]), int(found["details"][0]["debug"]["metadata"].get("untilMs", 0))
-    except (ValueError, LookupError, TypeError, AttributeError):
+    except ValueError, LookupError, TypeError, AttributeError:
         message, until_ms = f"HTTP status {status}", 0
     if reason := headers.get("stentor-reason"):
         retryable = status in (423, 503) or reason == "WRONG_OFFSET"

@@ -5,7 +5,8 @@ import math
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
-from typing import Generic
+
+from google.protobuf.message import Message
 
 from . import v1
 from ._errors import StentorError
@@ -48,7 +49,7 @@ def turn_history(request: v1.HistoryRequest, page: v1.HistoryResponse) -> tuple[
     return events, bound > 0 and not request.HasField("around_ms") and not request.seqs
 
 
-class Position(ABC, Generic[Response]):
+class Position[Response: Message](ABC):
     """Of a server stream that reconnects."""
 
     def __init__(self, gateways: Gateways, path: str, response: type[Response], on_error: OnError) -> None:

@@ -5,7 +5,7 @@ import time
 import uuid
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from typing import Any, Generic, NamedTuple, TypeVar, cast
+from typing import Any, NamedTuple, TypeVar, cast
 from urllib.parse import urlsplit
 
 from google.protobuf.message import Message
@@ -38,7 +38,7 @@ CHANNEL_OPTIONS = [
 
 
 @dataclass(frozen=True)
-class Method(Generic[Request, Response]):
+class Method[Request: Message, Response: Message]:
     path: str
     retry: int
     request: type[Request]
@@ -114,7 +114,7 @@ class Failures:
         self._index, self._began = self._gateways.current, time.monotonic()
         return self._gateways.all[self._index]
 
-    def record(self, error: "StentorError | v1.Refusal | None", wait: float) -> None:
+    def record(self, error: StentorError | v1.Refusal | None, wait: float) -> None:
         """Gives the retry budget the result of an attempt, which had asked the server to wait `wait` seconds."""
         self._gateways.budgets[self._index].record(error, time.monotonic() - self._began - wait)
 

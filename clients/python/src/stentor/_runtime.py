@@ -2,19 +2,14 @@
 
 import importlib
 import os
-import re
 import sys
 import threading
-import warnings
 import weakref
 
 import grpc.aio
 
 from ._errors import StentorError
 
-_IS_FORK_SAFE = tuple(map(int, re.findall(r"\d+", grpc.__version__)[:3])) >= (1, 82, 1)
-
-open_channels: weakref.WeakSet[grpc.Channel] = weakref.WeakSet()
 open_async_channels: weakref.WeakSet[grpc.aio.Channel] = weakref.WeakSet()
 _has_poller = _has_lost_poller = _cooperates = False
 
@@ -23,20 +18,11 @@ def _before_fork() -> None:
     global _has_poller
     # `grpc.aio` polls in one thread per process, which can outlive the last channel.
     _has_poller = bool(open_async_channels) or any("_poll_wrapper" in thread.name for thread in threading.enumerate())
-    if not _IS_FORK_SAFE and (open_channels or open_async_channels):
-        warnings.warn(
-            f"this process forks with an open Stentor backend, and grpcio {grpc.__version__} can crash or hang if "
-            "another thread is in a call; install grpcio 1.82.1 or later, or make the first call after the fork",
-            RuntimeWarning,
-            stacklevel=2,
-        )
 
 
 def _after_fork_in_child() -> None:
     global _has_lost_poller
     _has_lost_poller |= _has_poller
-    # The child opens its own.
-    open_channels.clear()
 
 
 if hasattr(os, "register_at_fork"):

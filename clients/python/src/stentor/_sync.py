@@ -6,9 +6,10 @@ import os
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
-from typing import IO, Any, Generic, Self, TypeVar
+from typing import IO, Any, Self, TypeVar
 
 import grpc
+from google.protobuf.message import Message
 
 from . import v1
 from ._answer import AnswerWriter
@@ -40,7 +41,7 @@ from ._retry import (
     Response,
     Retries,
 )
-from ._runtime import cooperate_with_gevent, open_channels
+from ._runtime import cooperate_with_gevent
 from ._services import Services
 from ._signer import ShortTokens, Signer
 
@@ -93,17 +94,17 @@ class Backend:
         self._owner = _Process(self._limit)
         self._is_closed = False
 
-    def as_user(self, user: str, device: str = "") -> "Client":
+    def as_user(self, user: str, device: str = "") -> Client:
         """A client with the rights and rates of this user. Only send numbers and device settings need a `device`."""
         return Client(
             self, ShortTokens(self._signer, self._token_lifetime, user, device, admin=False), "user_sends", user
         )
 
-    def as_admin(self, user: str) -> "Client":
+    def as_admin(self, user: str) -> Client:
         """A client with an admin token. `user` is its name in events and in the audit log."""
         return Client(self, ShortTokens(self._signer, self._token_lifetime, user, "", admin=True), "calls")
 
-    def with_token(self, token: str | Callable[[], str]) -> "Client":
+    def with_token(self, token: str | Callable[[], str]) -> Client:
         """A client with a token from elsewhere, such as a feed group's. A function is called for each attempt."""
         return Client(self, lambda _renew: token if isinstance(token, str) else token(), "token_sends")
 
@@ -115,7 +116,6 @@ class Backend:
             while process.channels:
                 channel = process.channels.popitem()[1]
                 channel.close()
-                open_channels.discard(channel)
 
     def __enter__(self) -> Self:
         return self
@@ -144,7 +144,6 @@ class Backend:
                     if gateway.is_secure
                     else grpc.insecure_channel(gateway.target, CHANNEL_OPTIONS)
                 )
-                open_channels.add(process.channels[gateway])
             return process.channels[gateway]
 
     @contextlib.contextmanager
@@ -243,11 +242,11 @@ class Client(Services):
             events, has_more = turn_history(asked, self.messages.history(asked, timeout=timeout))
             yield from events
 
-    def subscribe(self, request: v1.SubscribeRequest | None = None, *, on_error: OnError = log_error) -> "Subscription":
+    def subscribe(self, request: v1.SubscribeRequest | None = None, *, on_error: OnError = log_error) -> Subscription:
         """`on_error` hears of each error from which the subscription recovers."""
         return Subscription(self, StreamPosition(self._backend._gateways, request, on_error))
 
-    def watch_presence(self, request: v1.GetPresenceRequest, *, on_error: OnError = log_error) -> "PresenceWatch":
+    def watch_presence(self, request: v1.GetPresenceRequest, *, on_error: OnError = log_error) -> PresenceWatch:
         """The presence of all selected users, and then each change. After a reconnect, all of them come again."""
         return PresenceWatch(self, PresencePosition(self._backend._gateways, request, on_error))
 
@@ -346,7 +345,7 @@ def _check_done(result: object) -> None:
         raise StentorError("MALFORMED", "`handle` must finish before it returns; for `async def`, use `AsyncBackend`")
 
 
-def _result(future: "grpc.Future[Response]", stop: threading.Event) -> Response:
+def _result(future: grpc.Future[Response], stop: threading.Event) -> Response:
     try:
         while not stop.is_set():
             with contextlib.suppress(grpc.FutureTimeoutError):
@@ -392,7 +391,7 @@ class _Reader:
                 self.close()
 
 
-class _Stream(Generic[Response]):
+class _Stream[Response: Message]:
     def __init__(self, client: Client, position: Position[Response]) -> None:
         self._client, self._position = client, position
         self._closed = threading.Event()

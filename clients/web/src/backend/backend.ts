@@ -225,7 +225,7 @@ export class BackendClient {
   /** A conversation's events: oldest first after `afterSeq`, and without it newest first before `beforeSeq`. */
   async *history(request: HistoryRequest, options?: CallOptions): AsyncGenerator<Event> {
     const isForward = request.afterSeq !== undefined;
-    for (let asked = request; ; ) {
+    for (let asked = request; ;) {
       const page = await call(this.#caller, api.Messages.method.history, asked, options);
       const events = isForward ? page.events : page.events.toReversed();
       yield* events;
@@ -300,7 +300,7 @@ function bind(caller: Caller, method: DescMethodUnary): unknown {
   const once = (request = {}, options?: CallOptions) => call(caller, method, request, options);
   if (!method.output.field.next) return once;
   async function* pages(request = {}, options?: CallOptions): AsyncGenerator<Record<string, unknown[]>> {
-    for (let asked = request; ; ) {
+    for (let asked = request; ;) {
       const page = Object(await once(asked, options));
       asked = { ...request, after: page.next };
       const isLast = page.next.length === 0;

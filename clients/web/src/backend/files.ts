@@ -48,7 +48,7 @@ async function sendPieces(caller: Caller, path: string, blob: Blob, options: Cal
   const askOffset = () => send(caller, { verb: "HEAD", path }, options);
   // HEAD completes an empty file.
   if (blob.size === 0) await askOffset();
-  for (let offset = 0, stalls = 0; offset < blob.size; ) {
+  for (let offset = 0, stalls = 0; offset < blob.size;) {
     const headers = { "upload-offset": String(offset), "content-type": "application/offset+octet-stream" };
     const body = await read(blob.slice(offset, offset + PIECE_BYTES));
     let failed: CallError | undefined;
@@ -75,7 +75,7 @@ export async function* download(
 ): AsyncGenerator<Uint8Array> {
   checkOptions("download", options, CALL_OPTIONS, refuse);
   const path = pathOf(conversation, id);
-  for (let offset = 0; ; ) {
+  for (let offset = 0; ;) {
     const range = `bytes=${offset}-${offset + PIECE_BYTES - 1}`;
     const { status, headers, body } = await send(caller, { verb: "GET", path, headers: { range } }, options);
     // An empty file has no ranges.

@@ -200,7 +200,7 @@ async function waitForRetry(
   deadline: number,
   signal?: AbortSignal,
 ): Promise<boolean> {
-  for (let delayMs = pauseMs; performance.now() + delayMs < deadline; ) {
+  for (let delayMs = pauseMs; performance.now() + delayMs < deadline;) {
     await pause(delayMs, signal);
     // The next attempt reports a cancellation.
     delayMs = signal?.aborted ? 0 : transport.budget().delayMs(performance.now());

@@ -155,7 +155,7 @@ function recordOf(changes: Change[]): Buffer {
 /** A crash can cut off the last record. Damage before it is an error, since stale keys must not be used again. */
 function read(path: string): Table {
   const [log, table] = [fs.readFileSync(path), new Table()];
-  for (let at = 0; at + HEADER_BYTES <= log.length; ) {
+  for (let at = 0; at + HEADER_BYTES <= log.length;) {
     const end = at + HEADER_BYTES + log.readUInt32LE(at);
     const body = log.subarray(at + HEADER_BYTES, end);
     if (end > log.length || !checksum(body).equals(log.subarray(at + 4, at + HEADER_BYTES))) {

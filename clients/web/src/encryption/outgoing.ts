@@ -68,7 +68,7 @@ export class Outgoing {
     this.#isRunning = true;
     // An encrypted send waits for the plain ones before it, since they may come back.
     const hasWork = (): boolean => this.#entries.size > this.#passed && !(this.#isEncrypted && this.#passed);
-    for (let failures = 0; hasWork() && !this.link.closed.aborted; ) {
+    for (let failures = 0; hasWork() && !this.link.closed.aborted;) {
       const refusal = await this.#attempt();
       if (refusal) await backoff(failures++, refusal, this.link);
       else failures = 0;

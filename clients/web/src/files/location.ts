@@ -98,7 +98,7 @@ class Editor {
   /** Edits the whole chunks, and returns where they end. */
   #png(): number {
     let at = 8;
-    for (let chunk = ""; !chunk.startsWith("IEND"); ) {
+    for (let chunk = ""; !chunk.startsWith("IEND");) {
       const [end, edits] = [at + 8 + this.#number(at, 4), this.#edits];
       if (!(end + 4 <= this.#bytes.length)) break;
       chunk = this.#text.slice(at + 4, end);
@@ -181,7 +181,7 @@ class Editor {
   }
 
   #iptc(start: number, end: number): void {
-    for (let at = start; this.#bytes[at] === 0x1c; ) {
+    for (let at = start; this.#bytes[at] === 0x1c;) {
       const next = at + 5 + this.#number(at + 3, 2);
       if (this.#bytes[at + 1] === 2 && IPTC_DATASETS.includes(this.#number(at + 2, 1)) && next <= end)
         this.#fill(at + 5, next, SPACE);

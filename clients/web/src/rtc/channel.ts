@@ -125,7 +125,7 @@ export class Channel {
   }
 
   #read(payload: Uint8Array): void {
-    for (let rest = payload; rest.length; ) {
+    for (let rest = payload; rest.length;) {
       const end = rest.indexOf(NEWLINE);
       const line = this.#partial && concat([this.#partial, end < 0 ? rest : rest.subarray(0, end)]);
       this.#partial = line && line.length <= MESSAGE_BYTES ? line : undefined;

@@ -49,7 +49,7 @@ export async function readEntries(
   const entries: InboxEntry[] = [];
   try {
     // Pages could miss a conversation that moves up meanwhile, so the rest is asked for by name.
-    for (let rest = conversations; rest.length; ) {
+    for (let rest = conversations; rest.length;) {
       const page = await readPage(client, { conversations: rest, limit: PAGE, allowPartial: !!onPartial });
       if (page.partial) onPartial?.();
       const got = new Set(page.entries.map(({ conversation }) => conversation?.conversation));

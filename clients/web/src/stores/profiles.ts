@@ -74,7 +74,7 @@ export class ProfileStore extends Emitter<{ change: [user: string] }> {
     await undefined;
     // An erased sender has an empty id.
     this.#wanted.delete("");
-    for (let isWell = true; isWell && this.#wanted.size; ) {
+    for (let isWell = true; isWell && this.#wanted.size;) {
       // A connection watches a limited number of users, so only those with subscribers take a place.
       const shown = [...this.#wanted].filter((user) => this.#cells.get(user)?.isActive);
       const users = (shown.length ? shown : [...this.#wanted]).slice(0, PER_CALL);

@@ -80,7 +80,7 @@ pub(super) async fn call(
     let (node, Some(hook)) = (&checks.node, &stored.hook) else { return Ok(Ok(None)) };
     let now_ms = node.host.wall_ms();
     let body = request(checks.app.as_str(), subject, content, now_ms).to_string();
-    let previous = Some(&stored.previous_secret[..]).filter(|_| now_ms < stored.previous_until_ms);
+    let previous = (now_ms < stored.previous_until_ms).then_some(&stored.previous_secret[..]);
     let secrets: Vec<&[u8]> = std::iter::once(&stored.secret[..]).chain(previous).collect();
     let id = format!("hook_{:032x}", node.host.random::<u128>());
     let post = Request::post(&hook.url, webhook::headers(&id, now_ms, body.as_bytes(), &secrets), body);

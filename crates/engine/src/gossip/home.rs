@@ -9,6 +9,7 @@ use stentor_proto::{internal::Record, v1::PresenceState};
 use super::{
     NODE_KEPT_MS,
     buckets::{Buckets, NodeId},
+    map::get_or_insert_with,
     peer::Peers,
     record::{Device, Entry, VIEWED_DEVICES, app_of},
 };
@@ -115,7 +116,7 @@ impl Home {
     /// Replaces a node's record of a user. An empty one removes it.
     pub(super) fn put(&mut self, bucket: u16, key: &str, node: NodeId, entry: Entry, peers: &mut Peers) {
         let users = self.buckets.entry(bucket).or_default();
-        let user = users.entry_ref(key).or_default();
+        let user = get_or_insert_with(users, key, User::default);
         user.sources.retain(|source| source.node != node);
         if entry != Entry::default() {
             user.sources.reserve_exact(1);
@@ -131,7 +132,7 @@ impl Home {
     }
 
     pub(super) fn watch(&mut self, bucket: u16, key: &str, node: NodeId) {
-        let user = self.buckets.entry(bucket).or_default().entry_ref(key).or_default();
+        let user = get_or_insert_with(self.buckets.entry(bucket).or_default(), key, User::default);
         if !user.watchers.contains(&node) {
             user.watchers.reserve_exact(1);
             user.watchers.push(node);

@@ -17,6 +17,7 @@ mod home;
 pub mod keys;
 mod link;
 mod locate;
+pub mod map;
 mod members;
 mod notices;
 mod own;

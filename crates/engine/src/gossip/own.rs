@@ -12,6 +12,7 @@ use stentor_proto::{
 
 use super::{
     DATAGRAM_BYTES,
+    map::get_or_insert_with,
     record::{Device, Entry},
 };
 
@@ -103,7 +104,7 @@ impl Own {
 
     fn change(&mut self, now_ms: u64, key: &str, what: impl FnOnce(&mut Entry) -> bool) -> bool {
         let new = || Kept { version: 0, entry: Entry::default(), gone_ms: None };
-        let kept = self.records.entry_ref(key).or_insert_with(new);
+        let kept = get_or_insert_with(&mut self.records, key, new);
         if !what(&mut kept.entry) {
             return false;
         }

@@ -9,6 +9,7 @@ use stentor_proto::{Message, internal::Record};
 
 use super::{
     buckets::{Buckets, bucket_of, buckets_of},
+    map::get_or_insert_with,
     record::{Device, app_of},
 };
 
@@ -38,7 +39,7 @@ impl Watched {
     /// False: the user was watched before.
     pub(super) fn watch(&mut self, key: &str) -> bool {
         let before = self.users.len();
-        self.users.entry_ref(key).or_default();
+        get_or_insert_with(&mut self.users, key, || None);
         self.users.len() > before
     }
 

@@ -3,7 +3,7 @@
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use ed25519_dalek::pkcs8::PublicKeyBytes;
 use rsa::{
-    BigUint, RsaPublicKey,
+    BoxedUint,
     pkcs8::{EncodePublicKey, LineEnding::LF},
 };
 use serde::Deserialize;
@@ -89,7 +89,7 @@ fn of_key(key: Key) -> Option<SigningKey> {
         return None;
     }
     let bytes = |text: &str| BASE64_URL_SAFE_NO_PAD.decode(text.trim_end_matches('=')).ok();
-    let number = |text: &str| bytes(text).map(|bytes| BigUint::from_bytes_be(&bytes));
+    let number = |text: &str| bytes(text).map(|bytes| BoxedUint::from_be_slice_vartime(&bytes));
     let (algorithm, pem) = match (key.kty.as_str(), key.crv.as_str()) {
         ("OKP", "Ed25519") => ("EdDSA", PublicKeyBytes(bytes(&key.x)?.try_into().ok()?).to_public_key_pem(LF)),
         ("EC", "P-256") => {
@@ -97,7 +97,7 @@ fn of_key(key: Key) -> Option<SigningKey> {
             let point = [vec![4], bytes(&key.x)?, bytes(&key.y)?].concat();
             ("ES256", p256::PublicKey::from_sec1_bytes(&point).ok()?.to_public_key_pem(LF))
         }
-        ("RSA", _) => ("RS256", RsaPublicKey::new(number(&key.n)?, number(&key.e)?).ok()?.to_public_key_pem(LF)),
+        ("RSA", _) => ("RS256", rsa::PublicKey::new(number(&key.n)?, number(&key.e)?).ok()?.to_public_key_pem(LF)),
         _ => return None,
     };
     // RFC 9864 gives the one curve that we know a name of its own.

@@ -76,7 +76,7 @@ impl Callback<'_> {
     pub fn is_signed_by(&self, provider: &StoredPaymentProvider, now_ms: u64) -> bool {
         let is_fresh = self.timestamp.parse::<u64>().is_ok_and(|at| at.abs_diff(now_ms / 1_000) <= TOLERANCE_S);
         let signed = [self.id.as_bytes(), b".", self.timestamp.as_bytes(), b".", self.body].concat();
-        let previous = Some(&provider.previous_secret).filter(|_| now_ms < provider.previous_until_ms);
+        let previous = (now_ms < provider.previous_until_ms).then_some(&provider.previous_secret);
         let signs = |secret: &[u8]| {
             let key = hmac::Key::new(hmac::HMAC_SHA256, secret);
             let signatures = self.signatures.split(' ').take(MAX_SIGNATURES);

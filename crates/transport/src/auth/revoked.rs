@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use ring::digest::{SHA256, digest};
-use rsa::BigUint;
 use stentor_proto::{
     ids::{ALL_USERS, SIGNED_OUT},
     internal::Revoke,
@@ -16,8 +15,6 @@ use crate::{
 };
 
 const ERASED: &str = "erased:";
-/// The order of the curve P-256, in hexadecimal.
-const P256_ORDER: &[u8] = b"ffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632551";
 
 /// The name under which the tokens of an erased user are revoked: his own is kept nowhere.
 pub fn erased_name(app: &str, user: &str) -> String {
@@ -33,11 +30,8 @@ pub(crate) fn twin_digest(token: &str) -> Option<[u8; 32]> {
     let (message, signature) = token.rsplit_once('.')?;
     let signature = URL_SAFE_NO_PAD.decode(signature).ok().filter(|signature| signature.len() == 64)?;
     let (r, s) = signature.split_at(32);
-    let (order, s) = (BigUint::parse_bytes(P256_ORDER, 16)?, BigUint::from_bytes_be(s));
-    let negated = (s < order).then(|| (&order - &s).to_bytes_be())?;
-    let mut twin = r.to_vec();
-    twin.resize(64 - negated.len(), 0);
-    twin.extend(negated);
+    let negated = -p256::NonZeroScalar::try_from(s).ok()?;
+    let twin = [r, &p256::FieldBytes::from(negated)].concat();
     Some(Signed::digest(&format!("{message}.{}", URL_SAFE_NO_PAD.encode(twin))))
 }
 

@@ -148,7 +148,7 @@ fn a_public_key_is_no_secret() {
     let der = keys.app("a").keys[0].1.key.try_get_as_bytes().unwrap().to_vec();
     for secret in [public.as_bytes(), &der] {
         let header = Header { kid: Some("k".into()), ..Header::new(Algorithm::HS256) };
-        let token = jsonwebtoken::encode(&header, &payload, &EncodingKey::from_secret(secret)).unwrap();
+        let token = jsonwebtoken::encode(&header, &payload, &EncodingKey::from_secret(secret).unwrap()).unwrap();
         assert_eq!(keys.who(&token, NOW_S), Err(BadToken::Unverified));
     }
 }

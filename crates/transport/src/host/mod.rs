@@ -6,11 +6,12 @@ mod cluster_time;
 pub(crate) mod server;
 
 use std::{
+    convert::Infallible,
     sync::Arc,
     time::{SystemTime, UNIX_EPOCH},
 };
 
-use rand::{Rng, RngCore, distr::StandardUniform, prelude::Distribution};
+use rand::{Rng, RngExt, TryRng, distr::StandardUniform, prelude::Distribution};
 
 use self::cluster_time::ClusterTime;
 use crate::{
@@ -72,8 +73,8 @@ impl Host {
         self.rng().random()
     }
 
-    /// Randomness, for everything else that `rand::Rng` can draw.
-    pub fn rng(&self) -> impl RngCore + use<'_> {
+    /// Randomness, for everything else that `rand::RngExt` can draw.
+    pub fn rng(&self) -> impl Rng + use<'_> {
         HostRng(self)
     }
 
@@ -88,19 +89,21 @@ impl Host {
 
 struct HostRng<'a>(&'a Host);
 
-impl RngCore for HostRng<'_> {
-    fn next_u32(&mut self) -> u32 {
-        self.next_u64() as u32
+impl TryRng for HostRng<'_> {
+    type Error = Infallible;
+
+    fn try_next_u32(&mut self) -> Result<u32, Infallible> {
+        self.try_next_u64().map(|drawn| drawn as u32)
     }
 
-    fn next_u64(&mut self) -> u64 {
-        match &self.0.0 {
+    fn try_next_u64(&mut self) -> Result<u64, Infallible> {
+        Ok(match &self.0.0 {
             None => rand::rng().next_u64(),
             Some(host) => host.draw(),
-        }
+        })
     }
 
-    fn fill_bytes(&mut self, out: &mut [u8]) {
+    fn try_fill_bytes(&mut self, out: &mut [u8]) -> Result<(), Infallible> {
         match &self.0.0 {
             None => rand::rng().fill_bytes(out),
             Some(host) => out.chunks_mut(8).for_each(|part| {
@@ -108,5 +111,6 @@ impl RngCore for HostRng<'_> {
                 part.copy_from_slice(&drawn[..part.len()]);
             }),
         }
+        Ok(())
     }
 }

@@ -61,7 +61,7 @@ impl Connection {
         has_body: bool,
     ) -> io::Result<Request> {
         let head = http::Request::builder().method(method).uri(format!("{}{path}", self.origin));
-        let head = headers.iter().fold(head, |head, (name, value)| head.header(*name, value.as_str()));
+        let head = headers.iter().fold(head, |head, (name, value)| head.header(*name, value.as_bytes()));
         let head = head.body(()).map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
         let mut sender = self.sender.clone().ready().await.map_err(io::Error::other)?;
         let (response, body) = sender.send_request(head, !has_body).map_err(io::Error::other)?;

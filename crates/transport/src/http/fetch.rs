@@ -75,7 +75,7 @@ impl Https {
         body: String,
     ) -> Result<(StatusCode, Vec<u8>), FetchError> {
         let request = self.client.request(method, url).body(body);
-        let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
+        let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, value.as_bytes()));
         let mut answer = request.send().await?;
         let mut said = Vec::new();
         while let Some(part) = answer.chunk().await? {

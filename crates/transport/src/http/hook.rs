@@ -55,7 +55,7 @@ impl Hook {
         body: impl Stream<Item = io::Result<Bytes>> + Send + 'static,
     ) -> Result<(u16, Vec<u8>), FetchError> {
         let request = self.client.post(self.url.clone()).header(CONTENT_LENGTH, length).body(Body::wrap_stream(body));
-        let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
+        let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, value.as_bytes()));
         let mut response = request.send().await.map_err(reqwest::Error::without_url)?;
         let mut start = Vec::new();
         // The status is the result, also if the body breaks off.

@@ -110,7 +110,8 @@ impl Request {
             url.set_password(None).and_then(|()| url.set_username("")).map_err(|()| OutboundError::BadUrl)?;
         }
         let builder = builder.uri(url.as_str().parse::<Uri>().map_err(|_| OutboundError::BadUrl)?);
-        let builder = self.headers.into_iter().fold(builder, |builder, (name, value)| builder.header(name, value));
+        let builder =
+            self.headers.into_iter().fold(builder, |builder, (name, value)| builder.header(name, value.as_bytes()));
         let mut request = builder.body(Full::new(self.body)).map_err(|error| OutboundError::caused_by(&error))?;
         request.headers_mut().entry(header::USER_AGENT).or_insert(HeaderValue::from_static(USER_AGENT));
         request.headers_mut().entry(header::ACCEPT).or_insert(HeaderValue::from_static("*/*"));

@@ -122,6 +122,7 @@ impl crypto::Session for TlsSession {
         self.rustls.as_ref().is_some_and(|rustls| rustls.is_handshaking())
     }
 
+    #[allow(deprecated, reason = "`read_hs_in_space` needs the packet number space, which quinn-proto does not pass")]
     fn read_handshake(&mut self, buf: &[u8]) -> Result<bool, TransportError> {
         let failed = |code, reason| TransportError { code, frame: None, reason };
         let Some(rustls) = &mut self.rustls else {

@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 use quinn_proto::{ConnectionId, ConnectionIdGenerator};
-use rand::RngCore;
+use rand::Rng;
 use ring::digest::{SHA256, digest};
 
 const NUMBER_BYTES: usize = size_of::<u32>();

@@ -7,7 +7,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use rand::{RngCore, rngs::StdRng};
+use rand::{Rng, rngs::StdRng};
 
 use super::{
     Network, QuicListener, StreamListener,

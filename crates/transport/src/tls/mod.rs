@@ -81,18 +81,23 @@ pub enum TlsError {
     NoAuthority,
 }
 
+#[allow(deprecated, reason = "it lacks post-quantum key exchange, but builds for phones without AWS-LC's toolchain")]
+fn ring_provider() -> CryptoProvider {
+    rustls::crypto::ring::default_provider()
+}
+
 /// Makes ring the process's provider for libraries that ask for the default one. Ours name it themselves.
 pub fn install_provider() {
     static ONCE: Once = Once::new();
     // An error means that a provider is installed already: whoever embeds us chose it, and we don't depend on it.
-    ONCE.call_once(|| drop(rustls::crypto::ring::default_provider().install_default()));
+    ONCE.call_once(|| drop(ring_provider().install_default()));
 }
 
 /// ring, whose clients would rather have AES-256 with SHA-384 (a server takes what its client likes best): processors
 /// hash SHA-256 by themselves, and a handshake hashes some hundred blocks. Nothing known breaks one of the two alone.
 pub(crate) fn provider() -> Arc<CryptoProvider> {
     install_provider();
-    let mut provider = rustls::crypto::ring::default_provider();
+    let mut provider = ring_provider();
     provider.cipher_suites.sort_by_key(|suite| suite.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
     Arc::new(provider)
 }

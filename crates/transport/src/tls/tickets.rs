@@ -5,7 +5,7 @@ use std::{fmt, sync::Arc};
 
 use bytes::Bytes;
 use parking_lot::RwLock;
-use rand::RngCore;
+use rand::Rng;
 use rustls::server::ProducesTickets;
 
 use crate::sealed::{self, KEY_BYTES, SALT_BYTES, Sealer};

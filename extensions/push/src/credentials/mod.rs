@@ -5,7 +5,7 @@ mod keys;
 #[cfg(test)]
 mod tests;
 
-use p256::{SecretKey, elliptic_curve::sec1::ToEncodedPoint};
+use p256::{SecretKey, elliptic_curve::sec1::ToSec1Point};
 use ring::rand::{SecureRandom, SystemRandom};
 use serde_json::Value;
 use stentor_api::vapid_public_key;
@@ -35,7 +35,7 @@ pub fn generate_vapid_key() -> Result<VapidCredentials, Refusal> {
 }
 
 fn vapid_of(key: &SecretKey) -> VapidCredentials {
-    let public_key = key.public_key().to_encoded_point(false).as_bytes().to_vec().into();
+    let public_key = key.public_key().to_sec1_point(false).as_bytes().to_vec().into();
     VapidCredentials { private_key: key.to_bytes().to_vec().into(), public_key, subject: String::new() }
 }
 

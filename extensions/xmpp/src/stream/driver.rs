@@ -448,7 +448,7 @@ impl Driver {
         let device = self.session.device.lock().deadline().filter(|_| !self.link.is_blocked());
         let (ending, timeout) = (self.ending.as_deref().map(Ending::due_ms), self.times.timeout_ms);
         let state = match self.state {
-            State::Detached(until_ms) => Some(until_ms).filter(|_| ending.is_none()),
+            State::Detached(until_ms) => ending.is_none().then_some(until_ms),
             _ => None,
         };
         let deadlines =

@@ -1,6 +1,6 @@
 //! A bot's inbox has each event and request once and in order, under the same number, until the bot confirms it.
 
-use rand::{Rng, rngs::StdRng};
+use rand::{RngExt, rngs::StdRng};
 use stentor_engine::{bot::inbox::update_key, effect::Outcome, key::Entity, planted::Bug, rows::Row};
 use stentor_proto::internal::{
     BotEvents, BotRequest, BotUpdateRow, ChangeBotInbox, change_bot_inbox::Step, command::Op,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use rand::{Rng, rngs::StdRng};
+use rand::{RngExt, rngs::StdRng};
 use stentor_engine::{effect::Outcome, key::Entity, planted::Bug, rows::Row, user::sign_in_code::codes_key};
 use stentor_proto::internal::{PutSignInCode, UseSignInCode, command::Op};
 use stentor_raft_store::ShardReader;

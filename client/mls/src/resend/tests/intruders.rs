@@ -48,7 +48,7 @@ fn a_sibling_that_reads_late_does_not_take_the_servers_present_list() {
     let (server, [phone, _bob]) = chat(["ann", "bob"]);
     let laptop = phone.sibling("laptop");
     phone.send("secret");
-    server.state().conversation(CHAT).stays.insert("eve".into(), vec![1..=u64::MAX]);
+    server.state().conversation(CHAT).stays.insert("eve".into(), Vec::from_iter(Some(1..=u64::MAX)));
     assert_eq!(gets(&Peer::new(&server, "eve"), &laptop), NOTHING);
     assert!(laptop.host.holds("secret"));
 }

@@ -368,7 +368,7 @@ class SubscribeRequest(_message.Message):
     with_erasures: bool
     with_contacts: bool
     with_delayed: bool
-    def __init__(self, conversation: _Optional[str] = ..., cursors: _Optional[_Iterable[_Union[_client_pb2.Cursor, _Mapping]]] = ..., from_head: bool = ..., with_deleted: bool = ..., with_read_positions: bool = ..., with_signals: bool = ..., keep_alive: bool = ..., with_erasures: bool = ..., with_contacts: bool = ..., with_delayed: bool = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., cursors: _Optional[_Iterable[_Union[_client_pb2.Cursor, _Mapping]]] = ..., from_head: _Optional[bool] = ..., with_deleted: _Optional[bool] = ..., with_read_positions: _Optional[bool] = ..., with_signals: _Optional[bool] = ..., keep_alive: _Optional[bool] = ..., with_erasures: _Optional[bool] = ..., with_contacts: _Optional[bool] = ..., with_delayed: _Optional[bool] = ...) -> None: ...
 
 class SubscribeResponse(_message.Message):
     __slots__ = ("conversation", "events", "after_seq", "refusal", "contacts", "up_to_date", "first_seq", "view", "read", "receipts", "signal", "delayed")
@@ -396,7 +396,7 @@ class SubscribeResponse(_message.Message):
     receipts: _containers.RepeatedCompositeFieldContainer[_client_pb2.ReceivedPosition]
     signal: _client_pb2.Signaled
     delayed: _client_pb2.StreamsDelayed
-    def __init__(self, conversation: _Optional[str] = ..., events: _Optional[_Iterable[_Union[_event_pb2.Event, _Mapping]]] = ..., after_seq: _Optional[int] = ..., refusal: _Optional[_Union[_event_pb2.Refusal, _Mapping]] = ..., contacts: _Optional[_Union[_client_pb2.ContactsChanged, _Mapping]] = ..., up_to_date: bool = ..., first_seq: _Optional[int] = ..., view: _Optional[_Union[_event_pb2.ConversationView, _Mapping]] = ..., read: _Optional[int] = ..., receipts: _Optional[_Iterable[_Union[_client_pb2.ReceivedPosition, _Mapping]]] = ..., signal: _Optional[_Union[_client_pb2.Signaled, _Mapping]] = ..., delayed: _Optional[_Union[_client_pb2.StreamsDelayed, _Mapping]] = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., events: _Optional[_Iterable[_Union[_event_pb2.Event, _Mapping]]] = ..., after_seq: _Optional[int] = ..., refusal: _Optional[_Union[_event_pb2.Refusal, _Mapping]] = ..., contacts: _Optional[_Union[_client_pb2.ContactsChanged, _Mapping]] = ..., up_to_date: _Optional[bool] = ..., first_seq: _Optional[int] = ..., view: _Optional[_Union[_event_pb2.ConversationView, _Mapping]] = ..., read: _Optional[int] = ..., receipts: _Optional[_Iterable[_Union[_client_pb2.ReceivedPosition, _Mapping]]] = ..., signal: _Optional[_Union[_client_pb2.Signaled, _Mapping]] = ..., delayed: _Optional[_Union[_client_pb2.StreamsDelayed, _Mapping]] = ...) -> None: ...
 
 class ListDevicesRequest(_message.Message):
     __slots__ = ("user",)
@@ -446,7 +446,7 @@ class RemoveDeviceRequest(_message.Message):
     device: str
     allow_missing: bool
     revoke_tokens: bool
-    def __init__(self, user: _Optional[str] = ..., device: _Optional[str] = ..., allow_missing: bool = ..., revoke_tokens: bool = ...) -> None: ...
+    def __init__(self, user: _Optional[str] = ..., device: _Optional[str] = ..., allow_missing: _Optional[bool] = ..., revoke_tokens: _Optional[bool] = ...) -> None: ...
 
 class RemoveDeviceResponse(_message.Message):
     __slots__ = ()
@@ -515,7 +515,7 @@ class FindConversationsRequest(_message.Message):
     after: str
     limit: int
     allow_partial: bool
-    def __init__(self, prefix: _Optional[str] = ..., fields: _Optional[_Mapping[str, str]] = ..., with_fields: bool = ..., after: _Optional[str] = ..., limit: _Optional[int] = ..., allow_partial: bool = ...) -> None: ...
+    def __init__(self, prefix: _Optional[str] = ..., fields: _Optional[_Mapping[str, str]] = ..., with_fields: _Optional[bool] = ..., after: _Optional[str] = ..., limit: _Optional[int] = ..., allow_partial: _Optional[bool] = ...) -> None: ...
 
 class FindConversationsResponse(_message.Message):
     __slots__ = ("conversations", "next", "partial")
@@ -525,7 +525,7 @@ class FindConversationsResponse(_message.Message):
     conversations: _containers.RepeatedCompositeFieldContainer[_event_pb2.Conversation]
     next: str
     partial: bool
-    def __init__(self, conversations: _Optional[_Iterable[_Union[_event_pb2.Conversation, _Mapping]]] = ..., next: _Optional[str] = ..., partial: bool = ...) -> None: ...
+    def __init__(self, conversations: _Optional[_Iterable[_Union[_event_pb2.Conversation, _Mapping]]] = ..., next: _Optional[str] = ..., partial: _Optional[bool] = ...) -> None: ...
 
 class InspectConversationRequest(_message.Message):
     __slots__ = ("conversation", "local")
@@ -533,7 +533,7 @@ class InspectConversationRequest(_message.Message):
     LOCAL_FIELD_NUMBER: _ClassVar[int]
     conversation: str
     local: bool
-    def __init__(self, conversation: _Optional[str] = ..., local: bool = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., local: _Optional[bool] = ...) -> None: ...
 
 class InspectConversationResponse(_message.Message):
     __slots__ = ("slot", "shard", "replicas")
@@ -597,7 +597,7 @@ class ListConnectedResponse(_message.Message):
     MORE_FIELD_NUMBER: _ClassVar[int]
     users: _containers.RepeatedScalarFieldContainer[str]
     more: bool
-    def __init__(self, users: _Optional[_Iterable[str]] = ..., more: bool = ...) -> None: ...
+    def __init__(self, users: _Optional[_Iterable[str]] = ..., more: _Optional[bool] = ...) -> None: ...
 
 class HoldRequest(_message.Message):
     __slots__ = ("conversation", "release")
@@ -605,7 +605,7 @@ class HoldRequest(_message.Message):
     RELEASE_FIELD_NUMBER: _ClassVar[int]
     conversation: str
     release: bool
-    def __init__(self, conversation: _Optional[str] = ..., release: bool = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., release: _Optional[bool] = ...) -> None: ...
 
 class HoldResponse(_message.Message):
     __slots__ = ()
@@ -667,7 +667,7 @@ class ReadShardRequest(_message.Message):
     end_slot: int
     app: str
     after: bytes
-    def __init__(self, shard: _Optional[int] = ..., users: bool = ..., since: _Optional[bytes] = ..., whole: _Optional[_Iterable[bytes]] = ..., with_ledgers: bool = ..., end_slot: _Optional[int] = ..., app: _Optional[str] = ..., after: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, shard: _Optional[int] = ..., users: _Optional[bool] = ..., since: _Optional[bytes] = ..., whole: _Optional[_Iterable[bytes]] = ..., with_ledgers: _Optional[bool] = ..., end_slot: _Optional[int] = ..., app: _Optional[str] = ..., after: _Optional[bytes] = ...) -> None: ...
 
 class ReadShardResponse(_message.Message):
     __slots__ = ("rows", "position", "incremental", "changed")
@@ -679,7 +679,7 @@ class ReadShardResponse(_message.Message):
     position: bytes
     incremental: bool
     changed: _containers.RepeatedCompositeFieldContainer[KeyRange]
-    def __init__(self, rows: _Optional[bytes] = ..., position: _Optional[bytes] = ..., incremental: bool = ..., changed: _Optional[_Iterable[_Union[KeyRange, _Mapping]]] = ...) -> None: ...
+    def __init__(self, rows: _Optional[bytes] = ..., position: _Optional[bytes] = ..., incremental: _Optional[bool] = ..., changed: _Optional[_Iterable[_Union[KeyRange, _Mapping]]] = ...) -> None: ...
 
 class KeyRange(_message.Message):
     __slots__ = ("end",)
@@ -712,7 +712,7 @@ class RestorePart(_message.Message):
     rows: _containers.RepeatedCompositeFieldContainer[BackupRow]
     leap: bool
     source: int
-    def __init__(self, app: _Optional[str] = ..., conversation: _Optional[str] = ..., user: _Optional[str] = ..., first_seq: _Optional[int] = ..., records: _Optional[_Iterable[bytes]] = ..., rows: _Optional[_Iterable[_Union[BackupRow, _Mapping]]] = ..., leap: bool = ..., source: _Optional[int] = ...) -> None: ...
+    def __init__(self, app: _Optional[str] = ..., conversation: _Optional[str] = ..., user: _Optional[str] = ..., first_seq: _Optional[int] = ..., records: _Optional[_Iterable[bytes]] = ..., rows: _Optional[_Iterable[_Union[BackupRow, _Mapping]]] = ..., leap: _Optional[bool] = ..., source: _Optional[int] = ...) -> None: ...
 
 class BackupRow(_message.Message):
     __slots__ = ("kind", "sub", "message")
@@ -846,7 +846,7 @@ class SetRestoreStateRequest(_message.Message):
     skip_seqs: bool
     app: str
     skip_consumers: bool
-    def __init__(self, source: _Optional[int] = ..., lineage: _Optional[_Union[BackupLineage, _Mapping]] = ..., skip_seqs: bool = ..., app: _Optional[str] = ..., skip_consumers: bool = ...) -> None: ...
+    def __init__(self, source: _Optional[int] = ..., lineage: _Optional[_Union[BackupLineage, _Mapping]] = ..., skip_seqs: _Optional[bool] = ..., app: _Optional[str] = ..., skip_consumers: _Optional[bool] = ...) -> None: ...
 
 class SetRestoreStateResponse(_message.Message):
     __slots__ = ()
@@ -864,13 +864,13 @@ class RestoreSettingsResponse(_message.Message):
     SKIPPED_FIELD_NUMBER: _ClassVar[int]
     in_use: bool
     skipped: bool
-    def __init__(self, in_use: bool = ..., skipped: bool = ...) -> None: ...
+    def __init__(self, in_use: _Optional[bool] = ..., skipped: _Optional[bool] = ...) -> None: ...
 
 class RebalanceRequest(_message.Message):
     __slots__ = ("dry_run",)
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
     dry_run: bool
-    def __init__(self, dry_run: bool = ...) -> None: ...
+    def __init__(self, dry_run: _Optional[bool] = ...) -> None: ...
 
 class RebalanceResponse(_message.Message):
     __slots__ = ("moves", "under_way", "leaders")
@@ -914,7 +914,7 @@ class SplitShardRequest(_message.Message):
     shard: int
     end_slot: int
     dry_run: bool
-    def __init__(self, shard: _Optional[int] = ..., end_slot: _Optional[int] = ..., dry_run: bool = ...) -> None: ...
+    def __init__(self, shard: _Optional[int] = ..., end_slot: _Optional[int] = ..., dry_run: _Optional[bool] = ...) -> None: ...
 
 class SplitShardResponse(_message.Message):
     __slots__ = ("parent", "child", "brokers")
@@ -952,7 +952,7 @@ class AutoSplit(_message.Message):
     shards_per_broker: int
     delay_ms: int
     waits_for: str
-    def __init__(self, enabled: bool = ..., max_bytes: _Optional[int] = ..., max_writes_per_s: _Optional[int] = ..., shards_per_broker: _Optional[int] = ..., delay_ms: _Optional[int] = ..., waits_for: _Optional[str] = ...) -> None: ...
+    def __init__(self, enabled: _Optional[bool] = ..., max_bytes: _Optional[int] = ..., max_writes_per_s: _Optional[int] = ..., shards_per_broker: _Optional[int] = ..., delay_ms: _Optional[int] = ..., waits_for: _Optional[str] = ...) -> None: ...
 
 class GetAutoSplitRequest(_message.Message):
     __slots__ = ()
@@ -970,7 +970,7 @@ class SetAutoSplitRequest(_message.Message):
     max_writes_per_s: int
     shards_per_broker: int
     delay_ms: int
-    def __init__(self, enabled: bool = ..., max_bytes: _Optional[int] = ..., max_writes_per_s: _Optional[int] = ..., shards_per_broker: _Optional[int] = ..., delay_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, enabled: _Optional[bool] = ..., max_bytes: _Optional[int] = ..., max_writes_per_s: _Optional[int] = ..., shards_per_broker: _Optional[int] = ..., delay_ms: _Optional[int] = ...) -> None: ...
 
 class ChangeBrokerRequest(_message.Message):
     __slots__ = ("broker", "action")
@@ -1022,7 +1022,7 @@ class RescueRequest(_message.Message):
     confirm_lost: _containers.RepeatedScalarFieldContainer[str]
     confirm_empty_shards: bool
     promote_region: str
-    def __init__(self, confirm_lost: _Optional[_Iterable[str]] = ..., confirm_empty_shards: bool = ..., promote_region: _Optional[str] = ...) -> None: ...
+    def __init__(self, confirm_lost: _Optional[_Iterable[str]] = ..., confirm_empty_shards: _Optional[bool] = ..., promote_region: _Optional[str] = ...) -> None: ...
 
 class RescueResponse(_message.Message):
     __slots__ = ("lost", "shards", "done", "ends_upgrade")
@@ -1034,7 +1034,7 @@ class RescueResponse(_message.Message):
     shards: _containers.RepeatedCompositeFieldContainer[RescuedShard]
     done: bool
     ends_upgrade: bool
-    def __init__(self, lost: _Optional[_Iterable[str]] = ..., shards: _Optional[_Iterable[_Union[RescuedShard, _Mapping]]] = ..., done: bool = ..., ends_upgrade: bool = ...) -> None: ...
+    def __init__(self, lost: _Optional[_Iterable[str]] = ..., shards: _Optional[_Iterable[_Union[RescuedShard, _Mapping]]] = ..., done: _Optional[bool] = ..., ends_upgrade: _Optional[bool] = ...) -> None: ...
 
 class RescuedShard(_message.Message):
     __slots__ = ("shard", "survivor", "last_index", "complete_until_ms", "seq_floor")
@@ -1078,7 +1078,7 @@ class UpgradeResponse(_message.Message):
     held: bool
     waits_for: str
     nodes: _containers.RepeatedCompositeFieldContainer[UpgradeNode]
-    def __init__(self, active_level: _Optional[int] = ..., newest_level: _Optional[int] = ..., held: bool = ..., waits_for: _Optional[str] = ..., nodes: _Optional[_Iterable[_Union[UpgradeNode, _Mapping]]] = ...) -> None: ...
+    def __init__(self, active_level: _Optional[int] = ..., newest_level: _Optional[int] = ..., held: _Optional[bool] = ..., waits_for: _Optional[str] = ..., nodes: _Optional[_Iterable[_Union[UpgradeNode, _Mapping]]] = ...) -> None: ...
 
 class UpgradeNode(_message.Message):
     __slots__ = ("name", "state", "level", "protocol", "held")
@@ -1092,7 +1092,7 @@ class UpgradeNode(_message.Message):
     level: int
     protocol: int
     held: bool
-    def __init__(self, name: _Optional[str] = ..., state: _Optional[str] = ..., level: _Optional[int] = ..., protocol: _Optional[int] = ..., held: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., state: _Optional[str] = ..., level: _Optional[int] = ..., protocol: _Optional[int] = ..., held: _Optional[bool] = ...) -> None: ...
 
 class ListAppsRequest(_message.Message):
     __slots__ = ("after", "limit")
@@ -1126,7 +1126,7 @@ class FreezeAppRequest(_message.Message):
     UNDO_FIELD_NUMBER: _ClassVar[int]
     app: str
     undo: bool
-    def __init__(self, app: _Optional[str] = ..., undo: bool = ...) -> None: ...
+    def __init__(self, app: _Optional[str] = ..., undo: _Optional[bool] = ...) -> None: ...
 
 class FreezeAppResponse(_message.Message):
     __slots__ = ()
@@ -1150,7 +1150,7 @@ class RemoveAppResponse(_message.Message):
     removed: bool
     conversations: int
     users: int
-    def __init__(self, next: _Optional[bytes] = ..., removed: bool = ..., conversations: _Optional[int] = ..., users: _Optional[int] = ...) -> None: ...
+    def __init__(self, next: _Optional[bytes] = ..., removed: _Optional[bool] = ..., conversations: _Optional[int] = ..., users: _Optional[int] = ...) -> None: ...
 
 class RevokeRequest(_message.Message):
     __slots__ = ("user", "device", "token", "issued_upto_ms")
@@ -1188,7 +1188,7 @@ class SigningKey(_message.Message):
     algorithm: str
     public_key_pem: str
     development: bool
-    def __init__(self, kid: _Optional[str] = ..., algorithm: _Optional[str] = ..., public_key_pem: _Optional[str] = ..., development: bool = ...) -> None: ...
+    def __init__(self, kid: _Optional[str] = ..., algorithm: _Optional[str] = ..., public_key_pem: _Optional[str] = ..., development: _Optional[bool] = ...) -> None: ...
 
 class StatusRequest(_message.Message):
     __slots__ = ()
@@ -1228,7 +1228,7 @@ class NodeStatus(_message.Message):
     faults: _containers.RepeatedCompositeFieldContainer[NodeFault]
     cordoned: bool
     region: str
-    def __init__(self, name: _Optional[str] = ..., role: _Optional[str] = ..., state: _Optional[str] = ..., leaders: _Optional[int] = ..., lag: _Optional[int] = ..., api: _Optional[str] = ..., zone: _Optional[str] = ..., version: _Optional[str] = ..., connections: _Optional[int] = ..., draining: bool = ..., disk: _Optional[_Union[DiskStatus, _Mapping]] = ..., ahead_ms: _Optional[int] = ..., consumers: _Optional[_Iterable[str]] = ..., faults: _Optional[_Iterable[_Union[NodeFault, _Mapping]]] = ..., cordoned: bool = ..., region: _Optional[str] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., role: _Optional[str] = ..., state: _Optional[str] = ..., leaders: _Optional[int] = ..., lag: _Optional[int] = ..., api: _Optional[str] = ..., zone: _Optional[str] = ..., version: _Optional[str] = ..., connections: _Optional[int] = ..., draining: _Optional[bool] = ..., disk: _Optional[_Union[DiskStatus, _Mapping]] = ..., ahead_ms: _Optional[int] = ..., consumers: _Optional[_Iterable[str]] = ..., faults: _Optional[_Iterable[_Union[NodeFault, _Mapping]]] = ..., cordoned: _Optional[bool] = ..., region: _Optional[str] = ...) -> None: ...
 
 class DiskStatus(_message.Message):
     __slots__ = ("size_bytes", "free_bytes", "spare_bytes")
@@ -1284,7 +1284,7 @@ class ShardStatus(_message.Message):
     parent: int
     standby_lag_ms: int
     splitting_into: int
-    def __init__(self, shard: _Optional[int] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., last_log_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., quorum: bool = ..., voters: _Optional[_Iterable[str]] = ..., learners: _Optional[_Iterable[str]] = ..., durable_checkpoint: _Optional[int] = ..., bytes: _Optional[int] = ..., initialized: bool = ..., settled: bool = ..., under_replicated: bool = ..., voter_ids: _Optional[_Iterable[int]] = ..., learner_ids: _Optional[_Iterable[int]] = ..., first_slot: _Optional[int] = ..., end_slot: _Optional[int] = ..., replicas: _Optional[_Iterable[_Union[ReplicaStatus, _Mapping]]] = ..., parent: _Optional[int] = ..., standby_lag_ms: _Optional[int] = ..., splitting_into: _Optional[int] = ...) -> None: ...
+    def __init__(self, shard: _Optional[int] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., last_log_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., quorum: _Optional[bool] = ..., voters: _Optional[_Iterable[str]] = ..., learners: _Optional[_Iterable[str]] = ..., durable_checkpoint: _Optional[int] = ..., bytes: _Optional[int] = ..., initialized: _Optional[bool] = ..., settled: _Optional[bool] = ..., under_replicated: _Optional[bool] = ..., voter_ids: _Optional[_Iterable[int]] = ..., learner_ids: _Optional[_Iterable[int]] = ..., first_slot: _Optional[int] = ..., end_slot: _Optional[int] = ..., replicas: _Optional[_Iterable[_Union[ReplicaStatus, _Mapping]]] = ..., parent: _Optional[int] = ..., standby_lag_ms: _Optional[int] = ..., splitting_into: _Optional[int] = ...) -> None: ...
 
 class ReplicaStatus(_message.Message):
     __slots__ = ("broker", "applied_index", "bytes")
@@ -1318,7 +1318,7 @@ class StatusResponse(_message.Message):
     frozen_apps: _containers.RepeatedScalarFieldContainer[str]
     time_ms: int
     regions: Regions
-    def __init__(self, cluster_id: _Optional[str] = ..., placement_version: _Optional[int] = ..., nodes: _Optional[_Iterable[_Union[NodeStatus, _Mapping]]] = ..., shards: _Optional[_Iterable[_Union[ShardStatus, _Mapping]]] = ..., backup_ms: _Optional[int] = ..., restoring: bool = ..., restoring_apps: _Optional[_Iterable[str]] = ..., frozen_apps: _Optional[_Iterable[str]] = ..., time_ms: _Optional[int] = ..., regions: _Optional[_Union[Regions, _Mapping]] = ...) -> None: ...
+    def __init__(self, cluster_id: _Optional[str] = ..., placement_version: _Optional[int] = ..., nodes: _Optional[_Iterable[_Union[NodeStatus, _Mapping]]] = ..., shards: _Optional[_Iterable[_Union[ShardStatus, _Mapping]]] = ..., backup_ms: _Optional[int] = ..., restoring: _Optional[bool] = ..., restoring_apps: _Optional[_Iterable[str]] = ..., frozen_apps: _Optional[_Iterable[str]] = ..., time_ms: _Optional[int] = ..., regions: _Optional[_Union[Regions, _Mapping]] = ...) -> None: ...
 
 class NodeFault(_message.Message):
     __slots__ = ("kind", "peer", "text")
@@ -1336,7 +1336,7 @@ class CordonRequest(_message.Message):
     UNDO_FIELD_NUMBER: _ClassVar[int]
     broker: str
     undo: bool
-    def __init__(self, broker: _Optional[str] = ..., undo: bool = ...) -> None: ...
+    def __init__(self, broker: _Optional[str] = ..., undo: _Optional[bool] = ...) -> None: ...
 
 class CordonResponse(_message.Message):
     __slots__ = ("leaders",)
@@ -1394,7 +1394,7 @@ class ScrubRequest(_message.Message):
     min_age_ms: int
     local: bool
     at: _containers.RepeatedCompositeFieldContainer[ShardPosition]
-    def __init__(self, force: bool = ..., min_age_ms: _Optional[int] = ..., local: bool = ..., at: _Optional[_Iterable[_Union[ShardPosition, _Mapping]]] = ...) -> None: ...
+    def __init__(self, force: _Optional[bool] = ..., min_age_ms: _Optional[int] = ..., local: _Optional[bool] = ..., at: _Optional[_Iterable[_Union[ShardPosition, _Mapping]]] = ...) -> None: ...
 
 class ScrubResponse(_message.Message):
     __slots__ = ("brokers",)
@@ -1541,7 +1541,7 @@ class Policy(_message.Message):
     user_file_bytes: int
     guests: bool
     device_password_days: int
-    def __init__(self, backend_creates_groups: bool = ..., backend_creates_channels: bool = ..., backend_creates_direct: bool = ..., backend_chooses_ids: bool = ..., add_users: _Optional[_Union[Reach, str]] = ..., direct_messages: _Optional[_Union[Reach, str]] = ..., backend_written_fields: _Optional[_Iterable[str]] = ..., backend_only_fields: _Optional[_Iterable[str]] = ..., list_subscribers: _Optional[_Union[_event_pb2.Role, str]] = ..., mention_everybody: _Optional[_Union[_event_pb2.Role, str]] = ..., devices_per_kind: _Optional[_Mapping[str, int]] = ..., directory: _Optional[_Union[Directory, str]] = ..., user_rates: _Optional[_Union[Rates, _Mapping]] = ..., people_rates: bool = ..., max_file_bytes: _Optional[int] = ..., file_types: _Optional[_Iterable[str]] = ..., user_file_bytes: _Optional[int] = ..., guests: bool = ..., device_password_days: _Optional[int] = ...) -> None: ...
+    def __init__(self, backend_creates_groups: _Optional[bool] = ..., backend_creates_channels: _Optional[bool] = ..., backend_creates_direct: _Optional[bool] = ..., backend_chooses_ids: _Optional[bool] = ..., add_users: _Optional[_Union[Reach, str]] = ..., direct_messages: _Optional[_Union[Reach, str]] = ..., backend_written_fields: _Optional[_Iterable[str]] = ..., backend_only_fields: _Optional[_Iterable[str]] = ..., list_subscribers: _Optional[_Union[_event_pb2.Role, str]] = ..., mention_everybody: _Optional[_Union[_event_pb2.Role, str]] = ..., devices_per_kind: _Optional[_Mapping[str, int]] = ..., directory: _Optional[_Union[Directory, str]] = ..., user_rates: _Optional[_Union[Rates, _Mapping]] = ..., people_rates: _Optional[bool] = ..., max_file_bytes: _Optional[int] = ..., file_types: _Optional[_Iterable[str]] = ..., user_file_bytes: _Optional[int] = ..., guests: _Optional[bool] = ..., device_password_days: _Optional[int] = ...) -> None: ...
 
 class TokenRules(_message.Message):
     __slots__ = ("issuer", "audiences", "user_claim", "device_claim", "device_kind_claim", "admin_claim", "guest_claim", "admins", "max_lifetime_s", "configured", "keys_by_url")
@@ -1567,7 +1567,7 @@ class TokenRules(_message.Message):
     max_lifetime_s: int
     configured: bool
     keys_by_url: bool
-    def __init__(self, issuer: _Optional[str] = ..., audiences: _Optional[_Iterable[str]] = ..., user_claim: _Optional[str] = ..., device_claim: _Optional[str] = ..., device_kind_claim: _Optional[str] = ..., admin_claim: _Optional[str] = ..., guest_claim: _Optional[str] = ..., admins: bool = ..., max_lifetime_s: _Optional[int] = ..., configured: bool = ..., keys_by_url: bool = ...) -> None: ...
+    def __init__(self, issuer: _Optional[str] = ..., audiences: _Optional[_Iterable[str]] = ..., user_claim: _Optional[str] = ..., device_claim: _Optional[str] = ..., device_kind_claim: _Optional[str] = ..., admin_claim: _Optional[str] = ..., guest_claim: _Optional[str] = ..., admins: _Optional[bool] = ..., max_lifetime_s: _Optional[int] = ..., configured: _Optional[bool] = ..., keys_by_url: _Optional[bool] = ...) -> None: ...
 
 class AppLimits(_message.Message):
     __slots__ = ("storage_bytes", "preset", "user_rates", "app_rates", "bot_rates")
@@ -1589,7 +1589,7 @@ class Safeguards(_message.Message):
     PEOPLE_RATES_FIELD_NUMBER: _ClassVar[int]
     isolate_apps: bool
     people_rates: bool
-    def __init__(self, isolate_apps: bool = ..., people_rates: bool = ...) -> None: ...
+    def __init__(self, isolate_apps: _Optional[bool] = ..., people_rates: _Optional[bool] = ...) -> None: ...
 
 class GetSafeguardsRequest(_message.Message):
     __slots__ = ()
@@ -1601,7 +1601,7 @@ class SetSafeguardsRequest(_message.Message):
     PEOPLE_RATES_FIELD_NUMBER: _ClassVar[int]
     isolate_apps: bool
     people_rates: bool
-    def __init__(self, isolate_apps: bool = ..., people_rates: bool = ...) -> None: ...
+    def __init__(self, isolate_apps: _Optional[bool] = ..., people_rates: _Optional[bool] = ...) -> None: ...
 
 class SuspendUserRequest(_message.Message):
     __slots__ = ("user", "for_ms", "lift")
@@ -1611,7 +1611,7 @@ class SuspendUserRequest(_message.Message):
     user: str
     for_ms: int
     lift: bool
-    def __init__(self, user: _Optional[str] = ..., for_ms: _Optional[int] = ..., lift: bool = ...) -> None: ...
+    def __init__(self, user: _Optional[str] = ..., for_ms: _Optional[int] = ..., lift: _Optional[bool] = ...) -> None: ...
 
 class SuspendUserResponse(_message.Message):
     __slots__ = ("suspension",)
@@ -1689,7 +1689,7 @@ class GetHoldResponse(_message.Message):
     held: bool
     since_ms: int
     by: str
-    def __init__(self, held: bool = ..., since_ms: _Optional[int] = ..., by: _Optional[str] = ...) -> None: ...
+    def __init__(self, held: _Optional[bool] = ..., since_ms: _Optional[int] = ..., by: _Optional[str] = ...) -> None: ...
 
 class Rates(_message.Message):
     __slots__ = ("sends", "send_bytes", "signals", "calls", "creations", "additions", "sessions", "connections")
@@ -1733,7 +1733,7 @@ class AppUsage(_message.Message):
     storage_quota_bytes: int
     storage_full: bool
     unmeasured_shards: int
-    def __init__(self, storage_bytes: _Optional[int] = ..., storage_quota_bytes: _Optional[int] = ..., storage_full: bool = ..., unmeasured_shards: _Optional[int] = ...) -> None: ...
+    def __init__(self, storage_bytes: _Optional[int] = ..., storage_quota_bytes: _Optional[int] = ..., storage_full: _Optional[bool] = ..., unmeasured_shards: _Optional[int] = ...) -> None: ...
 
 class RequestContactRequest(_message.Message):
     __slots__ = ("user", "owner", "accepted")
@@ -1743,7 +1743,7 @@ class RequestContactRequest(_message.Message):
     user: str
     owner: str
     accepted: bool
-    def __init__(self, user: _Optional[str] = ..., owner: _Optional[str] = ..., accepted: bool = ...) -> None: ...
+    def __init__(self, user: _Optional[str] = ..., owner: _Optional[str] = ..., accepted: _Optional[bool] = ...) -> None: ...
 
 class AnswerContactRequest(_message.Message):
     __slots__ = ("user", "owner", "decline")
@@ -1753,7 +1753,7 @@ class AnswerContactRequest(_message.Message):
     user: str
     owner: str
     decline: bool
-    def __init__(self, user: _Optional[str] = ..., owner: _Optional[str] = ..., decline: bool = ...) -> None: ...
+    def __init__(self, user: _Optional[str] = ..., owner: _Optional[str] = ..., decline: _Optional[bool] = ...) -> None: ...
 
 class RemoveContactRequest(_message.Message):
     __slots__ = ("user", "owner")
@@ -1805,7 +1805,7 @@ class ListInvitationsRequest(_message.Message):
     after: str
     limit: int
     allow_partial: bool
-    def __init__(self, after: _Optional[str] = ..., limit: _Optional[int] = ..., allow_partial: bool = ...) -> None: ...
+    def __init__(self, after: _Optional[str] = ..., limit: _Optional[int] = ..., allow_partial: _Optional[bool] = ...) -> None: ...
 
 class ListInvitationsResponse(_message.Message):
     __slots__ = ("invitations", "next", "partial")
@@ -1815,7 +1815,7 @@ class ListInvitationsResponse(_message.Message):
     invitations: _containers.RepeatedCompositeFieldContainer[ReceivedInvitation]
     next: str
     partial: bool
-    def __init__(self, invitations: _Optional[_Iterable[_Union[ReceivedInvitation, _Mapping]]] = ..., next: _Optional[str] = ..., partial: bool = ...) -> None: ...
+    def __init__(self, invitations: _Optional[_Iterable[_Union[ReceivedInvitation, _Mapping]]] = ..., next: _Optional[str] = ..., partial: _Optional[bool] = ...) -> None: ...
 
 class ReceivedInvitation(_message.Message):
     __slots__ = ("conversation", "title", "inviter", "invited_ms")
@@ -1835,7 +1835,7 @@ class AnswerInvitationRequest(_message.Message):
     DECLINE_FIELD_NUMBER: _ClassVar[int]
     conversation: str
     decline: bool
-    def __init__(self, conversation: _Optional[str] = ..., decline: bool = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., decline: _Optional[bool] = ...) -> None: ...
 
 class AnswerInvitationResponse(_message.Message):
     __slots__ = ("seq",)
@@ -1885,7 +1885,7 @@ class InvitedUser(_message.Message):
     role: _event_pb2.Role
     invited_ms: int
     lapsed: bool
-    def __init__(self, user: _Optional[str] = ..., inviter: _Optional[str] = ..., role: _Optional[_Union[_event_pb2.Role, str]] = ..., invited_ms: _Optional[int] = ..., lapsed: bool = ...) -> None: ...
+    def __init__(self, user: _Optional[str] = ..., inviter: _Optional[str] = ..., role: _Optional[_Union[_event_pb2.Role, str]] = ..., invited_ms: _Optional[int] = ..., lapsed: _Optional[bool] = ...) -> None: ...
 
 class AnswerMessageRequestRequest(_message.Message):
     __slots__ = ("conversation", "decline")
@@ -1893,7 +1893,7 @@ class AnswerMessageRequestRequest(_message.Message):
     DECLINE_FIELD_NUMBER: _ClassVar[int]
     conversation: str
     decline: bool
-    def __init__(self, conversation: _Optional[str] = ..., decline: bool = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., decline: _Optional[bool] = ...) -> None: ...
 
 class AnswerMessageRequestResponse(_message.Message):
     __slots__ = ()
@@ -1917,7 +1917,7 @@ class PinnedMessage(_message.Message):
     HIDDEN_FIELD_NUMBER: _ClassVar[int]
     seq: int
     hidden: bool
-    def __init__(self, seq: _Optional[int] = ..., hidden: bool = ...) -> None: ...
+    def __init__(self, seq: _Optional[int] = ..., hidden: _Optional[bool] = ...) -> None: ...
 
 class InboxRequest(_message.Message):
     __slots__ = ("requests", "after", "limit", "archived", "unread", "favourites", "spaces", "with_fields", "conversations", "allow_partial")
@@ -1941,7 +1941,7 @@ class InboxRequest(_message.Message):
     with_fields: bool
     conversations: _containers.RepeatedScalarFieldContainer[str]
     allow_partial: bool
-    def __init__(self, requests: bool = ..., after: _Optional[str] = ..., limit: _Optional[int] = ..., archived: bool = ..., unread: bool = ..., favourites: bool = ..., spaces: bool = ..., with_fields: bool = ..., conversations: _Optional[_Iterable[str]] = ..., allow_partial: bool = ...) -> None: ...
+    def __init__(self, requests: _Optional[bool] = ..., after: _Optional[str] = ..., limit: _Optional[int] = ..., archived: _Optional[bool] = ..., unread: _Optional[bool] = ..., favourites: _Optional[bool] = ..., spaces: _Optional[bool] = ..., with_fields: _Optional[bool] = ..., conversations: _Optional[_Iterable[str]] = ..., allow_partial: _Optional[bool] = ...) -> None: ...
 
 class InboxResponse(_message.Message):
     __slots__ = ("entries", "next", "unread", "partial")
@@ -1953,7 +1953,7 @@ class InboxResponse(_message.Message):
     next: str
     unread: UnreadTotal
     partial: bool
-    def __init__(self, entries: _Optional[_Iterable[_Union[InboxEntry, _Mapping]]] = ..., next: _Optional[str] = ..., unread: _Optional[_Union[UnreadTotal, _Mapping]] = ..., partial: bool = ...) -> None: ...
+    def __init__(self, entries: _Optional[_Iterable[_Union[InboxEntry, _Mapping]]] = ..., next: _Optional[str] = ..., unread: _Optional[_Union[UnreadTotal, _Mapping]] = ..., partial: _Optional[bool] = ...) -> None: ...
 
 class InboxEntry(_message.Message):
     __slots__ = ("conversation", "last_message", "activity_ms", "vanishes_ms", "last_call", "unavailable")
@@ -1969,13 +1969,13 @@ class InboxEntry(_message.Message):
     vanishes_ms: int
     last_call: _event_pb2.Event
     unavailable: bool
-    def __init__(self, conversation: _Optional[_Union[_event_pb2.Conversation, _Mapping]] = ..., last_message: _Optional[_Union[_event_pb2.Event, _Mapping]] = ..., activity_ms: _Optional[int] = ..., vanishes_ms: _Optional[int] = ..., last_call: _Optional[_Union[_event_pb2.Event, _Mapping]] = ..., unavailable: bool = ...) -> None: ...
+    def __init__(self, conversation: _Optional[_Union[_event_pb2.Conversation, _Mapping]] = ..., last_message: _Optional[_Union[_event_pb2.Event, _Mapping]] = ..., activity_ms: _Optional[int] = ..., vanishes_ms: _Optional[int] = ..., last_call: _Optional[_Union[_event_pb2.Event, _Mapping]] = ..., unavailable: _Optional[bool] = ...) -> None: ...
 
 class CountUnreadRequest(_message.Message):
     __slots__ = ("allow_partial",)
     ALLOW_PARTIAL_FIELD_NUMBER: _ClassVar[int]
     allow_partial: bool
-    def __init__(self, allow_partial: bool = ...) -> None: ...
+    def __init__(self, allow_partial: _Optional[bool] = ...) -> None: ...
 
 class UnreadTotal(_message.Message):
     __slots__ = ("requests", "conversations", "messages", "more_messages", "partial")
@@ -1989,7 +1989,7 @@ class UnreadTotal(_message.Message):
     messages: int
     more_messages: bool
     partial: bool
-    def __init__(self, requests: _Optional[int] = ..., conversations: _Optional[int] = ..., messages: _Optional[int] = ..., more_messages: bool = ..., partial: bool = ...) -> None: ...
+    def __init__(self, requests: _Optional[int] = ..., conversations: _Optional[int] = ..., messages: _Optional[int] = ..., more_messages: _Optional[bool] = ..., partial: _Optional[bool] = ...) -> None: ...
 
 class DeleteConversationRequest(_message.Message):
     __slots__ = ("conversation", "client_id")
@@ -2003,7 +2003,7 @@ class DeleteConversationResponse(_message.Message):
     __slots__ = ("finished",)
     FINISHED_FIELD_NUMBER: _ClassVar[int]
     finished: bool
-    def __init__(self, finished: bool = ...) -> None: ...
+    def __init__(self, finished: _Optional[bool] = ...) -> None: ...
 
 class ClearRequest(_message.Message):
     __slots__ = ("conversation", "for_everybody", "client_id")
@@ -2013,7 +2013,7 @@ class ClearRequest(_message.Message):
     conversation: str
     for_everybody: bool
     client_id: str
-    def __init__(self, conversation: _Optional[str] = ..., for_everybody: bool = ..., client_id: _Optional[str] = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., for_everybody: _Optional[bool] = ..., client_id: _Optional[str] = ...) -> None: ...
 
 class ClearResponse(_message.Message):
     __slots__ = ("cleared_seq",)
@@ -2119,7 +2119,7 @@ class ListPublicRequest(_message.Message):
     limit: int
     query: str
     allow_partial: bool
-    def __init__(self, prefix: _Optional[str] = ..., after: _Optional[str] = ..., limit: _Optional[int] = ..., query: _Optional[str] = ..., allow_partial: bool = ...) -> None: ...
+    def __init__(self, prefix: _Optional[str] = ..., after: _Optional[str] = ..., limit: _Optional[int] = ..., query: _Optional[str] = ..., allow_partial: _Optional[bool] = ...) -> None: ...
 
 class ListPublicResponse(_message.Message):
     __slots__ = ("conversations", "next", "partial")
@@ -2129,7 +2129,7 @@ class ListPublicResponse(_message.Message):
     conversations: _containers.RepeatedCompositeFieldContainer[PublicConversation]
     next: str
     partial: bool
-    def __init__(self, conversations: _Optional[_Iterable[_Union[PublicConversation, _Mapping]]] = ..., next: _Optional[str] = ..., partial: bool = ...) -> None: ...
+    def __init__(self, conversations: _Optional[_Iterable[_Union[PublicConversation, _Mapping]]] = ..., next: _Optional[str] = ..., partial: _Optional[bool] = ...) -> None: ...
 
 class PublicConversation(_message.Message):
     __slots__ = ("conversation", "kind", "participants", "title", "picture", "live")
@@ -2145,7 +2145,7 @@ class PublicConversation(_message.Message):
     title: str
     picture: str
     live: bool
-    def __init__(self, conversation: _Optional[str] = ..., kind: _Optional[_Union[_event_pb2.ConversationKind, str]] = ..., participants: _Optional[int] = ..., title: _Optional[str] = ..., picture: _Optional[str] = ..., live: bool = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., kind: _Optional[_Union[_event_pb2.ConversationKind, str]] = ..., participants: _Optional[int] = ..., title: _Optional[str] = ..., picture: _Optional[str] = ..., live: _Optional[bool] = ...) -> None: ...
 
 class SearchUsersRequest(_message.Message):
     __slots__ = ("query", "after", "limit", "allow_partial")
@@ -2157,7 +2157,7 @@ class SearchUsersRequest(_message.Message):
     after: str
     limit: int
     allow_partial: bool
-    def __init__(self, query: _Optional[str] = ..., after: _Optional[str] = ..., limit: _Optional[int] = ..., allow_partial: bool = ...) -> None: ...
+    def __init__(self, query: _Optional[str] = ..., after: _Optional[str] = ..., limit: _Optional[int] = ..., allow_partial: _Optional[bool] = ...) -> None: ...
 
 class SearchUsersResponse(_message.Message):
     __slots__ = ("users", "next", "exact_id_only", "incomplete", "partial")
@@ -2171,7 +2171,7 @@ class SearchUsersResponse(_message.Message):
     exact_id_only: bool
     incomplete: bool
     partial: bool
-    def __init__(self, users: _Optional[_Iterable[_Union[FoundUser, _Mapping]]] = ..., next: _Optional[str] = ..., exact_id_only: bool = ..., incomplete: bool = ..., partial: bool = ...) -> None: ...
+    def __init__(self, users: _Optional[_Iterable[_Union[FoundUser, _Mapping]]] = ..., next: _Optional[str] = ..., exact_id_only: _Optional[bool] = ..., incomplete: _Optional[bool] = ..., partial: _Optional[bool] = ...) -> None: ...
 
 class FoundUser(_message.Message):
     __slots__ = ("user", "name", "picture", "bot")
@@ -2183,7 +2183,7 @@ class FoundUser(_message.Message):
     name: str
     picture: str
     bot: bool
-    def __init__(self, user: _Optional[str] = ..., name: _Optional[str] = ..., picture: _Optional[str] = ..., bot: bool = ...) -> None: ...
+    def __init__(self, user: _Optional[str] = ..., name: _Optional[str] = ..., picture: _Optional[str] = ..., bot: _Optional[bool] = ...) -> None: ...
 
 class WatchProfilesRequest(_message.Message):
     __slots__ = ("users", "allow_partial")
@@ -2191,7 +2191,7 @@ class WatchProfilesRequest(_message.Message):
     ALLOW_PARTIAL_FIELD_NUMBER: _ClassVar[int]
     users: _containers.RepeatedScalarFieldContainer[str]
     allow_partial: bool
-    def __init__(self, users: _Optional[_Iterable[str]] = ..., allow_partial: bool = ...) -> None: ...
+    def __init__(self, users: _Optional[_Iterable[str]] = ..., allow_partial: _Optional[bool] = ...) -> None: ...
 
 class WatchProfilesResponse(_message.Message):
     __slots__ = ("profiles", "left", "partial")
@@ -2201,7 +2201,7 @@ class WatchProfilesResponse(_message.Message):
     profiles: _containers.RepeatedCompositeFieldContainer[_client_pb2.UserProfile]
     left: _containers.RepeatedScalarFieldContainer[str]
     partial: bool
-    def __init__(self, profiles: _Optional[_Iterable[_Union[_client_pb2.UserProfile, _Mapping]]] = ..., left: _Optional[_Iterable[str]] = ..., partial: bool = ...) -> None: ...
+    def __init__(self, profiles: _Optional[_Iterable[_Union[_client_pb2.UserProfile, _Mapping]]] = ..., left: _Optional[_Iterable[str]] = ..., partial: _Optional[bool] = ...) -> None: ...
 
 class RenewTokenRequest(_message.Message):
     __slots__ = ("token",)
@@ -2337,7 +2337,7 @@ class File(_message.Message):
     thumbnail_url: str
     url_expires_ms: int
     key: FileKey
-    def __init__(self, id: _Optional[str] = ..., name: _Optional[str] = ..., content_type: _Optional[str] = ..., size: _Optional[int] = ..., kind: _Optional[_Union[_event_pb2.FileKind, str]] = ..., width: _Optional[int] = ..., height: _Optional[int] = ..., duration_ms: _Optional[int] = ..., waveform: _Optional[bytes] = ..., thumbhash: _Optional[bytes] = ..., has_thumbnail: bool = ..., sender: _Optional[str] = ..., seq: _Optional[int] = ..., url: _Optional[str] = ..., thumbnail_url: _Optional[str] = ..., url_expires_ms: _Optional[int] = ..., key: _Optional[_Union[FileKey, _Mapping]] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., name: _Optional[str] = ..., content_type: _Optional[str] = ..., size: _Optional[int] = ..., kind: _Optional[_Union[_event_pb2.FileKind, str]] = ..., width: _Optional[int] = ..., height: _Optional[int] = ..., duration_ms: _Optional[int] = ..., waveform: _Optional[bytes] = ..., thumbhash: _Optional[bytes] = ..., has_thumbnail: _Optional[bool] = ..., sender: _Optional[str] = ..., seq: _Optional[int] = ..., url: _Optional[str] = ..., thumbnail_url: _Optional[str] = ..., url_expires_ms: _Optional[int] = ..., key: _Optional[_Union[FileKey, _Mapping]] = ...) -> None: ...
 
 class FileKey(_message.Message):
     __slots__ = ("secret", "digest", "thumbnail_bytes", "thumbnail_digest")
@@ -2359,7 +2359,7 @@ class GetFilesRequest(_message.Message):
     conversation: str
     ids: _containers.RepeatedScalarFieldContainer[str]
     held: bool
-    def __init__(self, conversation: _Optional[str] = ..., ids: _Optional[_Iterable[str]] = ..., held: bool = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., ids: _Optional[_Iterable[str]] = ..., held: _Optional[bool] = ...) -> None: ...
 
 class GetFilesResponse(_message.Message):
     __slots__ = ("files",)
@@ -2487,7 +2487,7 @@ class DeleteGroupResponse(_message.Message):
     __slots__ = ("existed",)
     EXISTED_FIELD_NUMBER: _ClassVar[int]
     existed: bool
-    def __init__(self, existed: bool = ...) -> None: ...
+    def __init__(self, existed: _Optional[bool] = ...) -> None: ...
 
 class PullRequest(_message.Message):
     __slots__ = ("group", "position", "part", "parts", "max_entries", "wait_ms", "without_content", "skip_expired")
@@ -2507,7 +2507,7 @@ class PullRequest(_message.Message):
     wait_ms: int
     without_content: bool
     skip_expired: bool
-    def __init__(self, group: _Optional[str] = ..., position: _Optional[str] = ..., part: _Optional[int] = ..., parts: _Optional[int] = ..., max_entries: _Optional[int] = ..., wait_ms: _Optional[int] = ..., without_content: bool = ..., skip_expired: bool = ...) -> None: ...
+    def __init__(self, group: _Optional[str] = ..., position: _Optional[str] = ..., part: _Optional[int] = ..., parts: _Optional[int] = ..., max_entries: _Optional[int] = ..., wait_ms: _Optional[int] = ..., without_content: _Optional[bool] = ..., skip_expired: _Optional[bool] = ...) -> None: ...
 
 class PullResponse(_message.Message):
     __slots__ = ("entries", "position", "caught_up", "missed")
@@ -2519,7 +2519,7 @@ class PullResponse(_message.Message):
     position: str
     caught_up: bool
     missed: bool
-    def __init__(self, entries: _Optional[_Iterable[_Union[FeedEntry, _Mapping]]] = ..., position: _Optional[str] = ..., caught_up: bool = ..., missed: bool = ...) -> None: ...
+    def __init__(self, entries: _Optional[_Iterable[_Union[FeedEntry, _Mapping]]] = ..., position: _Optional[str] = ..., caught_up: _Optional[bool] = ..., missed: _Optional[bool] = ...) -> None: ...
 
 class AckRequest(_message.Message):
     __slots__ = ("group", "position")
@@ -2563,7 +2563,7 @@ class WebhookSettings(_message.Message):
     max_in_flight: int
     max_batch: int
     strict_order: bool
-    def __init__(self, url: _Optional[str] = ..., description: _Optional[str] = ..., filter: _Optional[_Union[DeliveryFilter, _Mapping]] = ..., with_text: bool = ..., retry_for_ms: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., max_in_flight: _Optional[int] = ..., max_batch: _Optional[int] = ..., strict_order: bool = ...) -> None: ...
+    def __init__(self, url: _Optional[str] = ..., description: _Optional[str] = ..., filter: _Optional[_Union[DeliveryFilter, _Mapping]] = ..., with_text: _Optional[bool] = ..., retry_for_ms: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., max_in_flight: _Optional[int] = ..., max_batch: _Optional[int] = ..., strict_order: _Optional[bool] = ...) -> None: ...
 
 class Webhook(_message.Message):
     __slots__ = ("id", "settings", "state", "created_ms", "old_secret_until_ms", "status")
@@ -2627,7 +2627,7 @@ class ListWebhooksRequest(_message.Message):
     __slots__ = ("with_status",)
     WITH_STATUS_FIELD_NUMBER: _ClassVar[int]
     with_status: bool
-    def __init__(self, with_status: bool = ...) -> None: ...
+    def __init__(self, with_status: _Optional[bool] = ...) -> None: ...
 
 class ListWebhooksResponse(_message.Message):
     __slots__ = ("webhooks",)
@@ -2643,7 +2643,7 @@ class UpdateWebhookRequest(_message.Message):
     webhook: str
     settings: WebhookSettings
     paused: bool
-    def __init__(self, webhook: _Optional[str] = ..., settings: _Optional[_Union[WebhookSettings, _Mapping]] = ..., paused: bool = ...) -> None: ...
+    def __init__(self, webhook: _Optional[str] = ..., settings: _Optional[_Union[WebhookSettings, _Mapping]] = ..., paused: _Optional[bool] = ...) -> None: ...
 
 class RemoveWebhookRequest(_message.Message):
     __slots__ = ("webhook",)
@@ -2655,7 +2655,7 @@ class RemoveWebhookResponse(_message.Message):
     __slots__ = ("removed",)
     REMOVED_FIELD_NUMBER: _ClassVar[int]
     removed: bool
-    def __init__(self, removed: bool = ...) -> None: ...
+    def __init__(self, removed: _Optional[bool] = ...) -> None: ...
 
 class RotateWebhookSecretRequest(_message.Message):
     __slots__ = ("webhook", "overlap_ms", "client_id")
@@ -2683,7 +2683,7 @@ class TestWebhookResponse(_message.Message):
     status: int
     error: str
     duration_ms: int
-    def __init__(self, delivered: bool = ..., status: _Optional[int] = ..., error: _Optional[str] = ..., duration_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, delivered: _Optional[bool] = ..., status: _Optional[int] = ..., error: _Optional[str] = ..., duration_ms: _Optional[int] = ...) -> None: ...
 
 class DeadLetter(_message.Message):
     __slots__ = ("id", "conversation", "kind", "from_seq", "to_seq", "failed_ms", "error")
@@ -2763,13 +2763,13 @@ class KafkaSink(_message.Message):
     compression: KafkaCompression
     client_certificate: str
     client_key: str
-    def __init__(self, brokers: _Optional[_Iterable[str]] = ..., topic: _Optional[str] = ..., filter: _Optional[_Union[DeliveryFilter, _Mapping]] = ..., with_text: bool = ..., tls: bool = ..., sasl: _Optional[_Union[SaslMechanism, str]] = ..., username: _Optional[str] = ..., password: _Optional[str] = ..., max_batch_bytes: _Optional[int] = ..., compression: _Optional[_Union[KafkaCompression, str]] = ..., client_certificate: _Optional[str] = ..., client_key: _Optional[str] = ...) -> None: ...
+    def __init__(self, brokers: _Optional[_Iterable[str]] = ..., topic: _Optional[str] = ..., filter: _Optional[_Union[DeliveryFilter, _Mapping]] = ..., with_text: _Optional[bool] = ..., tls: _Optional[bool] = ..., sasl: _Optional[_Union[SaslMechanism, str]] = ..., username: _Optional[str] = ..., password: _Optional[str] = ..., max_batch_bytes: _Optional[int] = ..., compression: _Optional[_Union[KafkaCompression, str]] = ..., client_certificate: _Optional[str] = ..., client_key: _Optional[str] = ...) -> None: ...
 
 class GetKafkaSinkRequest(_message.Message):
     __slots__ = ("with_status",)
     WITH_STATUS_FIELD_NUMBER: _ClassVar[int]
     with_status: bool
-    def __init__(self, with_status: bool = ...) -> None: ...
+    def __init__(self, with_status: _Optional[bool] = ...) -> None: ...
 
 class GetKafkaSinkResponse(_message.Message):
     __slots__ = ("sink", "status")
@@ -2785,7 +2785,7 @@ class SetKafkaSinkRequest(_message.Message):
     REMOVE_FIELD_NUMBER: _ClassVar[int]
     sink: KafkaSink
     remove: bool
-    def __init__(self, sink: _Optional[_Union[KafkaSink, _Mapping]] = ..., remove: bool = ...) -> None: ...
+    def __init__(self, sink: _Optional[_Union[KafkaSink, _Mapping]] = ..., remove: _Optional[bool] = ...) -> None: ...
 
 class SetKafkaSinkResponse(_message.Message):
     __slots__ = ()
@@ -2813,7 +2813,7 @@ class PushToken(_message.Message):
     project_id: str
     data_only: bool
     language: str
-    def __init__(self, provider: _Optional[_Union[PushProvider, str]] = ..., token: _Optional[str] = ..., p256dh: _Optional[str] = ..., auth: _Optional[str] = ..., sandbox: bool = ..., voip_token: _Optional[str] = ..., bundle_id: _Optional[str] = ..., project_id: _Optional[str] = ..., data_only: bool = ..., language: _Optional[str] = ...) -> None: ...
+    def __init__(self, provider: _Optional[_Union[PushProvider, str]] = ..., token: _Optional[str] = ..., p256dh: _Optional[str] = ..., auth: _Optional[str] = ..., sandbox: _Optional[bool] = ..., voip_token: _Optional[str] = ..., bundle_id: _Optional[str] = ..., project_id: _Optional[str] = ..., data_only: _Optional[bool] = ..., language: _Optional[str] = ...) -> None: ...
 
 class PushPreferences(_message.Message):
     __slots__ = ("level", "preview", "quiet_hours", "muted_until_ms")
@@ -2825,7 +2825,7 @@ class PushPreferences(_message.Message):
     preview: bool
     quiet_hours: QuietHours
     muted_until_ms: int
-    def __init__(self, level: _Optional[_Union[_event_pb2.PushLevel, str]] = ..., preview: bool = ..., quiet_hours: _Optional[_Union[QuietHours, _Mapping]] = ..., muted_until_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, level: _Optional[_Union[_event_pb2.PushLevel, str]] = ..., preview: _Optional[bool] = ..., quiet_hours: _Optional[_Union[QuietHours, _Mapping]] = ..., muted_until_ms: _Optional[int] = ...) -> None: ...
 
 class QuietHours(_message.Message):
     __slots__ = ("start_minute", "end_minute")
@@ -2865,7 +2865,7 @@ class PushDevice(_message.Message):
     project_id: str
     data_only: bool
     language: str
-    def __init__(self, device: _Optional[str] = ..., provider: _Optional[_Union[PushProvider, str]] = ..., time_zone: _Optional[str] = ..., registered_ms: _Optional[int] = ..., preferences: _Optional[_Union[PushPreferences, _Mapping]] = ..., bundle_id: _Optional[str] = ..., project_id: _Optional[str] = ..., data_only: bool = ..., language: _Optional[str] = ...) -> None: ...
+    def __init__(self, device: _Optional[str] = ..., provider: _Optional[_Union[PushProvider, str]] = ..., time_zone: _Optional[str] = ..., registered_ms: _Optional[int] = ..., preferences: _Optional[_Union[PushPreferences, _Mapping]] = ..., bundle_id: _Optional[str] = ..., project_id: _Optional[str] = ..., data_only: _Optional[bool] = ..., language: _Optional[str] = ...) -> None: ...
 
 class GetPushKeyRequest(_message.Message):
     __slots__ = ()
@@ -2889,7 +2889,7 @@ class RegisterPushRequest(_message.Message):
     token: PushToken
     time_zone: str
     shared: bool
-    def __init__(self, user: _Optional[str] = ..., device: _Optional[str] = ..., token: _Optional[_Union[PushToken, _Mapping]] = ..., time_zone: _Optional[str] = ..., shared: bool = ...) -> None: ...
+    def __init__(self, user: _Optional[str] = ..., device: _Optional[str] = ..., token: _Optional[_Union[PushToken, _Mapping]] = ..., time_zone: _Optional[str] = ..., shared: _Optional[bool] = ...) -> None: ...
 
 class UnregisterPushRequest(_message.Message):
     __slots__ = ("user", "device")
@@ -2919,7 +2919,7 @@ class SetPushPreferencesRequest(_message.Message):
     this_device: bool
     conversation: str
     preferences: PushPreferences
-    def __init__(self, user: _Optional[str] = ..., device: _Optional[str] = ..., this_device: bool = ..., conversation: _Optional[str] = ..., preferences: _Optional[_Union[PushPreferences, _Mapping]] = ...) -> None: ...
+    def __init__(self, user: _Optional[str] = ..., device: _Optional[str] = ..., this_device: _Optional[bool] = ..., conversation: _Optional[str] = ..., preferences: _Optional[_Union[PushPreferences, _Mapping]] = ...) -> None: ...
 
 class ExplainPushRequest(_message.Message):
     __slots__ = ("user", "conversation", "seq")
@@ -2951,7 +2951,7 @@ class PushDecision(_message.Message):
     reason: str
     message: str
     attempts: _containers.RepeatedCompositeFieldContainer[PushAttempt]
-    def __init__(self, device: _Optional[str] = ..., provider: _Optional[_Union[PushProvider, str]] = ..., notifies: bool = ..., reason: _Optional[str] = ..., message: _Optional[str] = ..., attempts: _Optional[_Iterable[_Union[PushAttempt, _Mapping]]] = ...) -> None: ...
+    def __init__(self, device: _Optional[str] = ..., provider: _Optional[_Union[PushProvider, str]] = ..., notifies: _Optional[bool] = ..., reason: _Optional[str] = ..., message: _Optional[str] = ..., attempts: _Optional[_Iterable[_Union[PushAttempt, _Mapping]]] = ...) -> None: ...
 
 class PushAttempt(_message.Message):
     __slots__ = ("device", "seq", "time_ms", "result", "message")
@@ -3023,7 +3023,7 @@ class PushPayload(_message.Message):
     ring_until_ms: int
     stop_reason: str
     update: bool
-    def __init__(self, app: _Optional[str] = ..., user: _Optional[str] = ..., conversation: _Optional[str] = ..., seq: _Optional[int] = ..., time_ms: _Optional[int] = ..., sender: _Optional[str] = ..., sender_name: _Optional[str] = ..., conversation_title: _Optional[str] = ..., kind: _Optional[str] = ..., text: _Optional[str] = ..., title: _Optional[str] = ..., body: _Optional[str] = ..., mention: bool = ..., badge: _Optional[int] = ..., tag: _Optional[str] = ..., call: _Optional[int] = ..., video: bool = ..., ring_until_ms: _Optional[int] = ..., stop_reason: _Optional[str] = ..., update: bool = ...) -> None: ...
+    def __init__(self, app: _Optional[str] = ..., user: _Optional[str] = ..., conversation: _Optional[str] = ..., seq: _Optional[int] = ..., time_ms: _Optional[int] = ..., sender: _Optional[str] = ..., sender_name: _Optional[str] = ..., conversation_title: _Optional[str] = ..., kind: _Optional[str] = ..., text: _Optional[str] = ..., title: _Optional[str] = ..., body: _Optional[str] = ..., mention: _Optional[bool] = ..., badge: _Optional[int] = ..., tag: _Optional[str] = ..., call: _Optional[int] = ..., video: _Optional[bool] = ..., ring_until_ms: _Optional[int] = ..., stop_reason: _Optional[str] = ..., update: _Optional[bool] = ...) -> None: ...
 
 class GetPushDeliveryRequest(_message.Message):
     __slots__ = ()
@@ -3051,7 +3051,7 @@ class PushDelivery(_message.Message):
     round_ms: int
     webhook_url: str
     webhook_secret: str
-    def __init__(self, active: bool = ..., delay_ms: _Optional[int] = ..., round_ms: _Optional[int] = ..., webhook_url: _Optional[str] = ..., webhook_secret: _Optional[str] = ...) -> None: ...
+    def __init__(self, active: _Optional[bool] = ..., delay_ms: _Optional[int] = ..., round_ms: _Optional[int] = ..., webhook_url: _Optional[str] = ..., webhook_secret: _Optional[str] = ...) -> None: ...
 
 class GetPushProvidersRequest(_message.Message):
     __slots__ = ()
@@ -3082,7 +3082,7 @@ class SetPushProvidersRequest(_message.Message):
     remove_bundle_id: str
     remove_project_id: str
     translations: _containers.MessageMap[str, PushTexts]
-    def __init__(self, vapid: _Optional[_Union[SetVapid, _Mapping]] = ..., apns: _Optional[_Union[SetApns, _Mapping]] = ..., fcm: _Optional[_Union[SetFcm, _Mapping]] = ..., remove_apns: bool = ..., remove_fcm: bool = ..., remove_bundle_id: _Optional[str] = ..., remove_project_id: _Optional[str] = ..., translations: _Optional[_Mapping[str, PushTexts]] = ...) -> None: ...
+    def __init__(self, vapid: _Optional[_Union[SetVapid, _Mapping]] = ..., apns: _Optional[_Union[SetApns, _Mapping]] = ..., fcm: _Optional[_Union[SetFcm, _Mapping]] = ..., remove_apns: _Optional[bool] = ..., remove_fcm: _Optional[bool] = ..., remove_bundle_id: _Optional[str] = ..., remove_project_id: _Optional[str] = ..., translations: _Optional[_Mapping[str, PushTexts]] = ...) -> None: ...
 
 class PushTexts(_message.Message):
     __slots__ = ("texts",)
@@ -3105,7 +3105,7 @@ class SetVapid(_message.Message):
     subject: str
     private_key: str
     replace_key: bool
-    def __init__(self, subject: _Optional[str] = ..., private_key: _Optional[str] = ..., replace_key: bool = ...) -> None: ...
+    def __init__(self, subject: _Optional[str] = ..., private_key: _Optional[str] = ..., replace_key: _Optional[bool] = ...) -> None: ...
 
 class SetApns(_message.Message):
     __slots__ = ("team_id", "key_id", "private_key", "topic", "sandbox", "url", "add")
@@ -3123,7 +3123,7 @@ class SetApns(_message.Message):
     sandbox: bool
     url: str
     add: bool
-    def __init__(self, team_id: _Optional[str] = ..., key_id: _Optional[str] = ..., private_key: _Optional[str] = ..., topic: _Optional[str] = ..., sandbox: bool = ..., url: _Optional[str] = ..., add: bool = ...) -> None: ...
+    def __init__(self, team_id: _Optional[str] = ..., key_id: _Optional[str] = ..., private_key: _Optional[str] = ..., topic: _Optional[str] = ..., sandbox: _Optional[bool] = ..., url: _Optional[str] = ..., add: _Optional[bool] = ...) -> None: ...
 
 class SetFcm(_message.Message):
     __slots__ = ("service_account", "project_id", "url", "add", "data_only")
@@ -3137,7 +3137,7 @@ class SetFcm(_message.Message):
     url: str
     add: bool
     data_only: bool
-    def __init__(self, service_account: _Optional[str] = ..., project_id: _Optional[str] = ..., url: _Optional[str] = ..., add: bool = ..., data_only: bool = ...) -> None: ...
+    def __init__(self, service_account: _Optional[str] = ..., project_id: _Optional[str] = ..., url: _Optional[str] = ..., add: _Optional[bool] = ..., data_only: _Optional[bool] = ...) -> None: ...
 
 class PushProviders(_message.Message):
     __slots__ = ("web_push", "apns", "fcm", "additional_apns", "additional_fcm", "translations")
@@ -3182,7 +3182,7 @@ class ApnsProvider(_message.Message):
     topic: str
     sandbox: bool
     url: str
-    def __init__(self, team_id: _Optional[str] = ..., key_id: _Optional[str] = ..., topic: _Optional[str] = ..., sandbox: bool = ..., url: _Optional[str] = ...) -> None: ...
+    def __init__(self, team_id: _Optional[str] = ..., key_id: _Optional[str] = ..., topic: _Optional[str] = ..., sandbox: _Optional[bool] = ..., url: _Optional[str] = ...) -> None: ...
 
 class FcmProvider(_message.Message):
     __slots__ = ("project_id", "client_email", "key_id", "token_url", "url", "data_only")
@@ -3198,7 +3198,7 @@ class FcmProvider(_message.Message):
     token_url: str
     url: str
     data_only: bool
-    def __init__(self, project_id: _Optional[str] = ..., client_email: _Optional[str] = ..., key_id: _Optional[str] = ..., token_url: _Optional[str] = ..., url: _Optional[str] = ..., data_only: bool = ...) -> None: ...
+    def __init__(self, project_id: _Optional[str] = ..., client_email: _Optional[str] = ..., key_id: _Optional[str] = ..., token_url: _Optional[str] = ..., url: _Optional[str] = ..., data_only: _Optional[bool] = ...) -> None: ...
 
 class SearchRequest(_message.Message):
     __slots__ = ("query", "conversation", "sender", "from_ms", "before_ms", "has_file", "newest_first", "after", "limit", "allow_partial")
@@ -3222,7 +3222,7 @@ class SearchRequest(_message.Message):
     after: str
     limit: int
     allow_partial: bool
-    def __init__(self, query: _Optional[str] = ..., conversation: _Optional[str] = ..., sender: _Optional[str] = ..., from_ms: _Optional[int] = ..., before_ms: _Optional[int] = ..., has_file: bool = ..., newest_first: bool = ..., after: _Optional[str] = ..., limit: _Optional[int] = ..., allow_partial: bool = ...) -> None: ...
+    def __init__(self, query: _Optional[str] = ..., conversation: _Optional[str] = ..., sender: _Optional[str] = ..., from_ms: _Optional[int] = ..., before_ms: _Optional[int] = ..., has_file: _Optional[bool] = ..., newest_first: _Optional[bool] = ..., after: _Optional[str] = ..., limit: _Optional[int] = ..., allow_partial: _Optional[bool] = ...) -> None: ...
 
 class SearchResponse(_message.Message):
     __slots__ = ("hits", "next", "building", "partial")
@@ -3234,7 +3234,7 @@ class SearchResponse(_message.Message):
     next: str
     building: bool
     partial: bool
-    def __init__(self, hits: _Optional[_Iterable[_Union[SearchHit, _Mapping]]] = ..., next: _Optional[str] = ..., building: bool = ..., partial: bool = ...) -> None: ...
+    def __init__(self, hits: _Optional[_Iterable[_Union[SearchHit, _Mapping]]] = ..., next: _Optional[str] = ..., building: _Optional[bool] = ..., partial: _Optional[bool] = ...) -> None: ...
 
 class SearchHit(_message.Message):
     __slots__ = ("conversation", "event", "highlights", "label", "label_highlights")
@@ -3296,7 +3296,7 @@ class ChangeSearchRequest(_message.Message):
     rebuild: bool
     client_id: str
     languages: SearchLanguages
-    def __init__(self, enabled: bool = ..., rebuild: bool = ..., client_id: _Optional[str] = ..., languages: _Optional[_Union[SearchLanguages, _Mapping]] = ...) -> None: ...
+    def __init__(self, enabled: _Optional[bool] = ..., rebuild: _Optional[bool] = ..., client_id: _Optional[str] = ..., languages: _Optional[_Union[SearchLanguages, _Mapping]] = ...) -> None: ...
 
 class SearchLanguages(_message.Message):
     __slots__ = ("codes",)
@@ -3332,7 +3332,7 @@ class WordFilter(_message.Message):
     words: _containers.RepeatedScalarFieldContainer[str]
     exact: bool
     allowed: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, name: _Optional[str] = ..., action: _Optional[_Union[FilterAction, str]] = ..., words: _Optional[_Iterable[str]] = ..., exact: bool = ..., allowed: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., action: _Optional[_Union[FilterAction, str]] = ..., words: _Optional[_Iterable[str]] = ..., exact: _Optional[bool] = ..., allowed: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class PutWordFilterRequest(_message.Message):
     __slots__ = ("filter",)
@@ -3358,7 +3358,7 @@ class SetSendHookRequest(_message.Message):
     hook: SendHook
     rotate_secret: bool
     client_id: str
-    def __init__(self, hook: _Optional[_Union[SendHook, _Mapping]] = ..., rotate_secret: bool = ..., client_id: _Optional[str] = ...) -> None: ...
+    def __init__(self, hook: _Optional[_Union[SendHook, _Mapping]] = ..., rotate_secret: _Optional[bool] = ..., client_id: _Optional[str] = ...) -> None: ...
 
 class SetSendHookResponse(_message.Message):
     __slots__ = ("secret",)
@@ -3414,7 +3414,7 @@ class Resolution(_message.Message):
     for_ms: int
     by: str
     time_ms: int
-    def __init__(self, remove_message: bool = ..., ban: bool = ..., suspend: bool = ..., for_ms: _Optional[int] = ..., by: _Optional[str] = ..., time_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, remove_message: _Optional[bool] = ..., ban: _Optional[bool] = ..., suspend: _Optional[bool] = ..., for_ms: _Optional[int] = ..., by: _Optional[str] = ..., time_ms: _Optional[int] = ...) -> None: ...
 
 class Report(_message.Message):
     __slots__ = ("id", "target", "conversation", "seq", "user", "complaints", "count", "resolution", "state", "message")
@@ -3456,7 +3456,7 @@ class ListReportsRequest(_message.Message):
     user: str
     after: str
     limit: int
-    def __init__(self, resolved: bool = ..., target: _Optional[_Union[ReportTarget, str]] = ..., category: _Optional[_Union[ReportCategory, str]] = ..., conversation: _Optional[str] = ..., user: _Optional[str] = ..., after: _Optional[str] = ..., limit: _Optional[int] = ...) -> None: ...
+    def __init__(self, resolved: _Optional[bool] = ..., target: _Optional[_Union[ReportTarget, str]] = ..., category: _Optional[_Union[ReportCategory, str]] = ..., conversation: _Optional[str] = ..., user: _Optional[str] = ..., after: _Optional[str] = ..., limit: _Optional[int] = ...) -> None: ...
 
 class ListReportsResponse(_message.Message):
     __slots__ = ("reports", "next", "open")
@@ -3508,7 +3508,7 @@ class ResolveReportRequest(_message.Message):
     ban: bool
     suspend: bool
     for_ms: int
-    def __init__(self, id: _Optional[int] = ..., dismiss: bool = ..., remove_message: bool = ..., ban: bool = ..., suspend: bool = ..., for_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., dismiss: _Optional[bool] = ..., remove_message: _Optional[bool] = ..., ban: _Optional[bool] = ..., suspend: _Optional[bool] = ..., for_ms: _Optional[int] = ...) -> None: ...
 
 class AuditRecord(_message.Message):
     __slots__ = ("id", "time_ms", "action", "actor", "actor_app", "admin", "as_user", "target", "seq", "user", "detail", "result", "erased")
@@ -3538,7 +3538,7 @@ class AuditRecord(_message.Message):
     detail: str
     result: str
     erased: bool
-    def __init__(self, id: _Optional[int] = ..., time_ms: _Optional[int] = ..., action: _Optional[str] = ..., actor: _Optional[str] = ..., actor_app: _Optional[str] = ..., admin: bool = ..., as_user: _Optional[str] = ..., target: _Optional[str] = ..., seq: _Optional[int] = ..., user: _Optional[str] = ..., detail: _Optional[str] = ..., result: _Optional[str] = ..., erased: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., time_ms: _Optional[int] = ..., action: _Optional[str] = ..., actor: _Optional[str] = ..., actor_app: _Optional[str] = ..., admin: _Optional[bool] = ..., as_user: _Optional[str] = ..., target: _Optional[str] = ..., seq: _Optional[int] = ..., user: _Optional[str] = ..., detail: _Optional[str] = ..., result: _Optional[str] = ..., erased: _Optional[bool] = ...) -> None: ...
 
 class ListAuditRecordsRequest(_message.Message):
     __slots__ = ("cluster", "action", "actor", "target", "user", "since_ms", "until_ms", "after", "limit")
@@ -3560,7 +3560,7 @@ class ListAuditRecordsRequest(_message.Message):
     until_ms: int
     after: str
     limit: int
-    def __init__(self, cluster: bool = ..., action: _Optional[str] = ..., actor: _Optional[str] = ..., target: _Optional[str] = ..., user: _Optional[str] = ..., since_ms: _Optional[int] = ..., until_ms: _Optional[int] = ..., after: _Optional[str] = ..., limit: _Optional[int] = ...) -> None: ...
+    def __init__(self, cluster: _Optional[bool] = ..., action: _Optional[str] = ..., actor: _Optional[str] = ..., target: _Optional[str] = ..., user: _Optional[str] = ..., since_ms: _Optional[int] = ..., until_ms: _Optional[int] = ..., after: _Optional[str] = ..., limit: _Optional[int] = ...) -> None: ...
 
 class ListAuditRecordsResponse(_message.Message):
     __slots__ = ("records", "next", "retention_ms")
@@ -3606,7 +3606,7 @@ class CallState(_message.Message):
     rings_for_ms: int
     room_no: int
     max_devices: int
-    def __init__(self, call: _Optional[int] = ..., mode: _Optional[_Union[CallMode, str]] = ..., video: bool = ..., relay_only: bool = ..., started_by: _Optional[str] = ..., started_ms: _Optional[int] = ..., answered_ms: _Optional[int] = ..., devices: _Optional[_Iterable[_Union[CallDevice, _Mapping]]] = ..., rings_for_ms: _Optional[int] = ..., room_no: _Optional[int] = ..., max_devices: _Optional[int] = ...) -> None: ...
+    def __init__(self, call: _Optional[int] = ..., mode: _Optional[_Union[CallMode, str]] = ..., video: _Optional[bool] = ..., relay_only: _Optional[bool] = ..., started_by: _Optional[str] = ..., started_ms: _Optional[int] = ..., answered_ms: _Optional[int] = ..., devices: _Optional[_Iterable[_Union[CallDevice, _Mapping]]] = ..., rings_for_ms: _Optional[int] = ..., room_no: _Optional[int] = ..., max_devices: _Optional[int] = ...) -> None: ...
 
 class CallDevice(_message.Message):
     __slots__ = ("user", "device", "joined_seq")
@@ -3636,7 +3636,7 @@ class StartCallRequest(_message.Message):
     ring_ms: int
     lease_ms: int
     client_id: str
-    def __init__(self, conversation: _Optional[str] = ..., video: bool = ..., relay_only: bool = ..., peer_to_peer: bool = ..., silent: bool = ..., ring_ms: _Optional[int] = ..., lease_ms: _Optional[int] = ..., client_id: _Optional[str] = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., video: _Optional[bool] = ..., relay_only: _Optional[bool] = ..., peer_to_peer: _Optional[bool] = ..., silent: _Optional[bool] = ..., ring_ms: _Optional[int] = ..., lease_ms: _Optional[int] = ..., client_id: _Optional[str] = ...) -> None: ...
 
 class JoinCallRequest(_message.Message):
     __slots__ = ("conversation", "call", "lease_ms", "client_id")
@@ -3692,7 +3692,7 @@ class DeclineCallRequest(_message.Message):
     conversation: str
     call: int
     busy: bool
-    def __init__(self, conversation: _Optional[str] = ..., call: _Optional[int] = ..., busy: bool = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., call: _Optional[int] = ..., busy: _Optional[bool] = ...) -> None: ...
 
 class LeaveCallRequest(_message.Message):
     __slots__ = ("conversation", "call", "joined_seq", "user")
@@ -3772,7 +3772,7 @@ class CommitResponse(_message.Message):
     REPEAT_FIELD_NUMBER: _ClassVar[int]
     seq: int
     repeat: bool
-    def __init__(self, seq: _Optional[int] = ..., repeat: bool = ...) -> None: ...
+    def __init__(self, seq: _Optional[int] = ..., repeat: _Optional[bool] = ...) -> None: ...
 
 class AnnotateRequest(_message.Message):
     __slots__ = ("conversation", "seq", "body", "expect_epoch", "moderate", "client_id")
@@ -3788,7 +3788,7 @@ class AnnotateRequest(_message.Message):
     expect_epoch: int
     moderate: bool
     client_id: str
-    def __init__(self, conversation: _Optional[str] = ..., seq: _Optional[int] = ..., body: _Optional[bytes] = ..., expect_epoch: _Optional[int] = ..., moderate: bool = ..., client_id: _Optional[str] = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., seq: _Optional[int] = ..., body: _Optional[bytes] = ..., expect_epoch: _Optional[int] = ..., moderate: _Optional[bool] = ..., client_id: _Optional[str] = ...) -> None: ...
 
 class GetGroupRequest(_message.Message):
     __slots__ = ("conversation", "with_group_info", "upto_removal")
@@ -3798,7 +3798,7 @@ class GetGroupRequest(_message.Message):
     conversation: str
     with_group_info: bool
     upto_removal: bool
-    def __init__(self, conversation: _Optional[str] = ..., with_group_info: bool = ..., upto_removal: bool = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., with_group_info: _Optional[bool] = ..., upto_removal: _Optional[bool] = ...) -> None: ...
 
 class GetGroupResponse(_message.Message):
     __slots__ = ("encrypted_seq", "head", "epoch", "group_epoch", "needs_commit", "group_info", "welcome_seq", "welcome_epoch", "received_seq")
@@ -3820,7 +3820,7 @@ class GetGroupResponse(_message.Message):
     welcome_seq: int
     welcome_epoch: int
     received_seq: int
-    def __init__(self, encrypted_seq: _Optional[int] = ..., head: _Optional[int] = ..., epoch: _Optional[int] = ..., group_epoch: _Optional[int] = ..., needs_commit: bool = ..., group_info: _Optional[bytes] = ..., welcome_seq: _Optional[int] = ..., welcome_epoch: _Optional[int] = ..., received_seq: _Optional[int] = ...) -> None: ...
+    def __init__(self, encrypted_seq: _Optional[int] = ..., head: _Optional[int] = ..., epoch: _Optional[int] = ..., group_epoch: _Optional[int] = ..., needs_commit: _Optional[bool] = ..., group_info: _Optional[bytes] = ..., welcome_seq: _Optional[int] = ..., welcome_epoch: _Optional[int] = ..., received_seq: _Optional[int] = ...) -> None: ...
 
 class WelcomeRequest(_message.Message):
     __slots__ = ("conversation", "epoch")
@@ -4038,7 +4038,7 @@ class GetDeletionResponse(_message.Message):
     __slots__ = ("deleted",)
     DELETED_FIELD_NUMBER: _ClassVar[int]
     deleted: bool
-    def __init__(self, deleted: bool = ...) -> None: ...
+    def __init__(self, deleted: _Optional[bool] = ...) -> None: ...
 
 class ReportMissingRequest(_message.Message):
     __slots__ = ("conversation", "missing", "after_seq", "upto_seq")
@@ -4200,7 +4200,7 @@ class Bot(_message.Message):
     disabled: bool
     created_ms: int
     webhook_url: str
-    def __init__(self, user: _Optional[str] = ..., number: _Optional[int] = ..., scopes: _Optional[_Iterable[_Union[BotScope, str]]] = ..., origins: _Optional[_Iterable[str]] = ..., disabled: bool = ..., created_ms: _Optional[int] = ..., webhook_url: _Optional[str] = ...) -> None: ...
+    def __init__(self, user: _Optional[str] = ..., number: _Optional[int] = ..., scopes: _Optional[_Iterable[_Union[BotScope, str]]] = ..., origins: _Optional[_Iterable[str]] = ..., disabled: _Optional[bool] = ..., created_ms: _Optional[int] = ..., webhook_url: _Optional[str] = ...) -> None: ...
 
 class CreateBotRequest(_message.Message):
     __slots__ = ("user", "name", "scopes", "origins", "client_id")
@@ -4228,7 +4228,7 @@ class ListBotsRequest(_message.Message):
     __slots__ = ("with_inboxes",)
     WITH_INBOXES_FIELD_NUMBER: _ClassVar[int]
     with_inboxes: bool
-    def __init__(self, with_inboxes: bool = ...) -> None: ...
+    def __init__(self, with_inboxes: _Optional[bool] = ...) -> None: ...
 
 class ListBotsResponse(_message.Message):
     __slots__ = ("bots", "inboxes")
@@ -4257,7 +4257,7 @@ class UpdateBotRequest(_message.Message):
     origins: _containers.RepeatedScalarFieldContainer[str]
     remove_origins: bool
     disabled: bool
-    def __init__(self, user: _Optional[str] = ..., scopes: _Optional[_Iterable[_Union[BotScope, str]]] = ..., origins: _Optional[_Iterable[str]] = ..., remove_origins: bool = ..., disabled: bool = ...) -> None: ...
+    def __init__(self, user: _Optional[str] = ..., scopes: _Optional[_Iterable[_Union[BotScope, str]]] = ..., origins: _Optional[_Iterable[str]] = ..., remove_origins: _Optional[bool] = ..., disabled: _Optional[bool] = ...) -> None: ...
 
 class ReplaceBotTokenRequest(_message.Message):
     __slots__ = ("user", "client_id")
@@ -4313,7 +4313,7 @@ class BotCommand(_message.Message):
     name: str
     description: str
     private: bool
-    def __init__(self, name: _Optional[str] = ..., description: _Optional[str] = ..., private: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., description: _Optional[str] = ..., private: _Optional[bool] = ...) -> None: ...
 
 class ListConversationBotsRequest(_message.Message):
     __slots__ = ("conversation",)
@@ -4335,7 +4335,7 @@ class ConversationBot(_message.Message):
     user: str
     commands: _containers.RepeatedCompositeFieldContainer[BotCommand]
     reads_all: bool
-    def __init__(self, user: _Optional[str] = ..., commands: _Optional[_Iterable[_Union[BotCommand, _Mapping]]] = ..., reads_all: bool = ...) -> None: ...
+    def __init__(self, user: _Optional[str] = ..., commands: _Optional[_Iterable[_Union[BotCommand, _Mapping]]] = ..., reads_all: _Optional[bool] = ...) -> None: ...
 
 class PressButtonRequest(_message.Message):
     __slots__ = ("conversation", "seq", "data", "client_id")
@@ -4427,7 +4427,7 @@ class GetUpdatesRequest(_message.Message):
     limit: int
     wait_ms: int
     drop_pending: bool
-    def __init__(self, after: _Optional[int] = ..., limit: _Optional[int] = ..., wait_ms: _Optional[int] = ..., drop_pending: bool = ...) -> None: ...
+    def __init__(self, after: _Optional[int] = ..., limit: _Optional[int] = ..., wait_ms: _Optional[int] = ..., drop_pending: _Optional[bool] = ...) -> None: ...
 
 class GetUpdatesResponse(_message.Message):
     __slots__ = ("updates",)
@@ -4502,7 +4502,7 @@ class SetBotWebhookRequest(_message.Message):
     keep_url: bool
     max_connections: int
     certificate_sha256: bytes
-    def __init__(self, url: _Optional[str] = ..., telegram: bool = ..., secret: _Optional[str] = ..., allowed_updates: _Optional[_Union[AllowedUpdates, _Mapping]] = ..., keep_url: bool = ..., max_connections: _Optional[int] = ..., certificate_sha256: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, url: _Optional[str] = ..., telegram: _Optional[bool] = ..., secret: _Optional[str] = ..., allowed_updates: _Optional[_Union[AllowedUpdates, _Mapping]] = ..., keep_url: _Optional[bool] = ..., max_connections: _Optional[int] = ..., certificate_sha256: _Optional[bytes] = ...) -> None: ...
 
 class AllowedUpdates(_message.Message):
     __slots__ = ("types",)
@@ -4528,7 +4528,7 @@ class BotAnswerRequest(_message.Message):
     text: str
     alert: bool
     url: str
-    def __init__(self, conversation: _Optional[str] = ..., user: _Optional[str] = ..., update: _Optional[int] = ..., text: _Optional[str] = ..., alert: bool = ..., url: _Optional[str] = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., user: _Optional[str] = ..., update: _Optional[int] = ..., text: _Optional[str] = ..., alert: _Optional[bool] = ..., url: _Optional[str] = ...) -> None: ...
 
 class BotAnswerResponse(_message.Message):
     __slots__ = ()
@@ -4650,7 +4650,7 @@ class TaskState(_message.Message):
     done: bool
     done_by: str
     assignee: str
-    def __init__(self, task: _Optional[str] = ..., done: bool = ..., done_by: _Optional[str] = ..., assignee: _Optional[str] = ...) -> None: ...
+    def __init__(self, task: _Optional[str] = ..., done: _Optional[bool] = ..., done_by: _Optional[str] = ..., assignee: _Optional[str] = ...) -> None: ...
 
 class Attendee(_message.Message):
     __slots__ = ("user", "attendance")
@@ -4674,7 +4674,7 @@ class ChangeTaskRequest(_message.Message):
     done: bool
     assignee: str
     client_id: str
-    def __init__(self, conversation: _Optional[str] = ..., seq: _Optional[int] = ..., task: _Optional[str] = ..., done: bool = ..., assignee: _Optional[str] = ..., client_id: _Optional[str] = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., seq: _Optional[int] = ..., task: _Optional[str] = ..., done: _Optional[bool] = ..., assignee: _Optional[str] = ..., client_id: _Optional[str] = ...) -> None: ...
 
 class RespondRequest(_message.Message):
     __slots__ = ("conversation", "seq", "attendance", "client_id")
@@ -4774,7 +4774,7 @@ class ListPaymentsResponse(_message.Message):
     payments: _containers.RepeatedCompositeFieldContainer[Payment]
     next: str
     closed: bool
-    def __init__(self, payments: _Optional[_Iterable[_Union[Payment, _Mapping]]] = ..., next: _Optional[str] = ..., closed: bool = ...) -> None: ...
+    def __init__(self, payments: _Optional[_Iterable[_Union[Payment, _Mapping]]] = ..., next: _Optional[str] = ..., closed: _Optional[bool] = ...) -> None: ...
 
 class SetPaymentProviderRequest(_message.Message):
     __slots__ = ("name", "checkout_url", "new_secret", "revoke_previous", "client_id")
@@ -4788,7 +4788,7 @@ class SetPaymentProviderRequest(_message.Message):
     new_secret: bool
     revoke_previous: bool
     client_id: str
-    def __init__(self, name: _Optional[str] = ..., checkout_url: _Optional[str] = ..., new_secret: bool = ..., revoke_previous: bool = ..., client_id: _Optional[str] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., checkout_url: _Optional[str] = ..., new_secret: _Optional[bool] = ..., revoke_previous: _Optional[bool] = ..., client_id: _Optional[str] = ...) -> None: ...
 
 class GetPaymentProviderRequest(_message.Message):
     __slots__ = ()

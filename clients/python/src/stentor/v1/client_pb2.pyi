@@ -49,7 +49,7 @@ class Hello(_message.Message):
     with_read_positions: bool
     device_kind: str
     with_large_headers: bool
-    def __init__(self, min_version: _Optional[int] = ..., max_version: _Optional[int] = ..., token: _Optional[str] = ..., session_nonce: _Optional[bytes] = ..., agent: _Optional[str] = ..., max_frame_bytes: _Optional[int] = ..., with_deleted: bool = ..., device: _Optional[str] = ..., with_erasures: bool = ..., with_read_positions: bool = ..., device_kind: _Optional[str] = ..., with_large_headers: bool = ...) -> None: ...
+    def __init__(self, min_version: _Optional[int] = ..., max_version: _Optional[int] = ..., token: _Optional[str] = ..., session_nonce: _Optional[bytes] = ..., agent: _Optional[str] = ..., max_frame_bytes: _Optional[int] = ..., with_deleted: _Optional[bool] = ..., device: _Optional[str] = ..., with_erasures: _Optional[bool] = ..., with_read_positions: _Optional[bool] = ..., device_kind: _Optional[str] = ..., with_large_headers: _Optional[bool] = ...) -> None: ...
 
 class Cursor(_message.Message):
     __slots__ = ("conversation", "seq")
@@ -75,7 +75,7 @@ class Resume(_message.Message):
     with_contacts: bool
     skip_history: bool
     max_backlog: int
-    def __init__(self, delivered: _Optional[_Iterable[_Union[Cursor, _Mapping]]] = ..., only_listed: bool = ..., user_seq: _Optional[int] = ..., credit_bytes: _Optional[int] = ..., with_contacts: bool = ..., skip_history: bool = ..., max_backlog: _Optional[int] = ...) -> None: ...
+    def __init__(self, delivered: _Optional[_Iterable[_Union[Cursor, _Mapping]]] = ..., only_listed: _Optional[bool] = ..., user_seq: _Optional[int] = ..., credit_bytes: _Optional[int] = ..., with_contacts: _Optional[bool] = ..., skip_history: _Optional[bool] = ..., max_backlog: _Optional[int] = ...) -> None: ...
 
 class Subscribe(_message.Message):
     __slots__ = ("conversation", "after_seq", "from_head")
@@ -85,7 +85,7 @@ class Subscribe(_message.Message):
     conversation: str
     after_seq: int
     from_head: bool
-    def __init__(self, conversation: _Optional[str] = ..., after_seq: _Optional[int] = ..., from_head: bool = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., after_seq: _Optional[int] = ..., from_head: _Optional[bool] = ...) -> None: ...
 
 class Unsubscribe(_message.Message):
     __slots__ = ("conversation",)
@@ -142,7 +142,7 @@ class Send(_message.Message):
     silent: bool
     system: bool
     files: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, conversation: _Optional[str] = ..., send_no: _Optional[int] = ..., done_no: _Optional[int] = ..., client_id: _Optional[str] = ..., first_try_ms: _Optional[int] = ..., kind: _Optional[_Union[_event_pb2.EventKind, str]] = ..., content_type: _Optional[str] = ..., sent_at_ms: _Optional[int] = ..., body: _Optional[bytes] = ..., expect_version: _Optional[int] = ..., expect_epoch: _Optional[int] = ..., text: _Optional[str] = ..., reply_to: _Optional[int] = ..., vanish_after_ms: _Optional[int] = ..., vanish_from_read: bool = ..., entities: _Optional[_Iterable[_Union[_event_pb2.TextEntity, _Mapping]]] = ..., fields: _Optional[_Mapping[str, str]] = ..., silent: bool = ..., system: bool = ..., files: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., send_no: _Optional[int] = ..., done_no: _Optional[int] = ..., client_id: _Optional[str] = ..., first_try_ms: _Optional[int] = ..., kind: _Optional[_Union[_event_pb2.EventKind, str]] = ..., content_type: _Optional[str] = ..., sent_at_ms: _Optional[int] = ..., body: _Optional[bytes] = ..., expect_version: _Optional[int] = ..., expect_epoch: _Optional[int] = ..., text: _Optional[str] = ..., reply_to: _Optional[int] = ..., vanish_after_ms: _Optional[int] = ..., vanish_from_read: _Optional[bool] = ..., entities: _Optional[_Iterable[_Union[_event_pb2.TextEntity, _Mapping]]] = ..., fields: _Optional[_Mapping[str, str]] = ..., silent: _Optional[bool] = ..., system: _Optional[bool] = ..., files: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class SendRun(_message.Message):
     __slots__ = ("conversation", "send_no", "done_no", "items")
@@ -206,7 +206,7 @@ class Activity(_message.Message):
     __slots__ = ("away",)
     AWAY_FIELD_NUMBER: _ClassVar[int]
     away: bool
-    def __init__(self, away: bool = ...) -> None: ...
+    def __init__(self, away: _Optional[bool] = ...) -> None: ...
 
 class WatchRoom(_message.Message):
     __slots__ = ("conversation", "stop", "skips")
@@ -216,7 +216,7 @@ class WatchRoom(_message.Message):
     conversation: str
     stop: bool
     skips: bool
-    def __init__(self, conversation: _Optional[str] = ..., stop: bool = ..., skips: bool = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., stop: _Optional[bool] = ..., skips: _Optional[bool] = ...) -> None: ...
 
 class Applaud(_message.Message):
     __slots__ = ("conversation", "reaction")
@@ -336,7 +336,7 @@ class GetPresenceRequest(_message.Message):
     users: _containers.RepeatedScalarFieldContainer[str]
     keep_alive: bool
     allow_partial: bool
-    def __init__(self, conversations: _Optional[_Iterable[str]] = ..., users: _Optional[_Iterable[str]] = ..., keep_alive: bool = ..., allow_partial: bool = ...) -> None: ...
+    def __init__(self, conversations: _Optional[_Iterable[str]] = ..., users: _Optional[_Iterable[str]] = ..., keep_alive: _Optional[bool] = ..., allow_partial: _Optional[bool] = ...) -> None: ...
 
 class GetPresenceResponse(_message.Message):
     __slots__ = ("users", "partial")
@@ -344,7 +344,7 @@ class GetPresenceResponse(_message.Message):
     PARTIAL_FIELD_NUMBER: _ClassVar[int]
     users: _containers.RepeatedCompositeFieldContainer[UserPresence]
     partial: bool
-    def __init__(self, users: _Optional[_Iterable[_Union[UserPresence, _Mapping]]] = ..., partial: bool = ...) -> None: ...
+    def __init__(self, users: _Optional[_Iterable[_Union[UserPresence, _Mapping]]] = ..., partial: _Optional[bool] = ...) -> None: ...
 
 class UserPresence(_message.Message):
     __slots__ = ("user", "state", "text", "last_seen_ms")
@@ -370,7 +370,7 @@ class SetPresenceRequest(_message.Message):
     for_ms: int
     hidden: bool
     last_seen_hidden: bool
-    def __init__(self, state: _Optional[_Union[PresenceState, str]] = ..., text: _Optional[str] = ..., for_ms: _Optional[int] = ..., hidden: bool = ..., last_seen_hidden: bool = ...) -> None: ...
+    def __init__(self, state: _Optional[_Union[PresenceState, str]] = ..., text: _Optional[str] = ..., for_ms: _Optional[int] = ..., hidden: _Optional[bool] = ..., last_seen_hidden: _Optional[bool] = ...) -> None: ...
 
 class SetPresenceResponse(_message.Message):
     __slots__ = ()
@@ -408,7 +408,7 @@ class HistoryRequest(_message.Message):
     seqs: _containers.RepeatedScalarFieldContainer[int]
     folded: bool
     without_thread_replies: bool
-    def __init__(self, conversation: _Optional[str] = ..., after_seq: _Optional[int] = ..., before_seq: _Optional[int] = ..., limit: _Optional[int] = ..., linearizable: bool = ..., at_least_seq: _Optional[int] = ..., with_deleted: bool = ..., with_erasures: bool = ..., held: bool = ..., thread: _Optional[int] = ..., messages_only: bool = ..., around_ms: _Optional[int] = ..., seqs: _Optional[_Iterable[int]] = ..., folded: bool = ..., without_thread_replies: bool = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., after_seq: _Optional[int] = ..., before_seq: _Optional[int] = ..., limit: _Optional[int] = ..., linearizable: _Optional[bool] = ..., at_least_seq: _Optional[int] = ..., with_deleted: _Optional[bool] = ..., with_erasures: _Optional[bool] = ..., held: _Optional[bool] = ..., thread: _Optional[int] = ..., messages_only: _Optional[bool] = ..., around_ms: _Optional[int] = ..., seqs: _Optional[_Iterable[int]] = ..., folded: _Optional[bool] = ..., without_thread_replies: _Optional[bool] = ...) -> None: ...
 
 class CreateRequest(_message.Message):
     __slots__ = ("conversation", "kind", "participants", "history_full", "client_id", "first_try_ms", "without_caller", "roles", "details", "permissions", "conceal_subscribers", "encrypted")
@@ -443,7 +443,7 @@ class CreateRequest(_message.Message):
     permissions: _event_pb2.Permissions
     conceal_subscribers: bool
     encrypted: bool
-    def __init__(self, conversation: _Optional[str] = ..., kind: _Optional[_Union[_event_pb2.ConversationKind, str]] = ..., participants: _Optional[_Iterable[str]] = ..., history_full: bool = ..., client_id: _Optional[str] = ..., first_try_ms: _Optional[int] = ..., without_caller: bool = ..., roles: _Optional[_Mapping[str, _event_pb2.Role]] = ..., details: _Optional[_Union[_event_pb2.Details, _Mapping]] = ..., permissions: _Optional[_Union[_event_pb2.Permissions, _Mapping]] = ..., conceal_subscribers: bool = ..., encrypted: bool = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., kind: _Optional[_Union[_event_pb2.ConversationKind, str]] = ..., participants: _Optional[_Iterable[str]] = ..., history_full: _Optional[bool] = ..., client_id: _Optional[str] = ..., first_try_ms: _Optional[int] = ..., without_caller: _Optional[bool] = ..., roles: _Optional[_Mapping[str, _event_pb2.Role]] = ..., details: _Optional[_Union[_event_pb2.Details, _Mapping]] = ..., permissions: _Optional[_Union[_event_pb2.Permissions, _Mapping]] = ..., conceal_subscribers: _Optional[bool] = ..., encrypted: _Optional[bool] = ...) -> None: ...
 
 class ParticipantRequest(_message.Message):
     __slots__ = ("conversation", "user", "role", "expect_version", "client_id")
@@ -473,7 +473,7 @@ class ReactRequest(_message.Message):
     remove: bool
     client_id: str
     user: str
-    def __init__(self, conversation: _Optional[str] = ..., seq: _Optional[int] = ..., reaction: _Optional[str] = ..., remove: bool = ..., client_id: _Optional[str] = ..., user: _Optional[str] = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., seq: _Optional[int] = ..., reaction: _Optional[str] = ..., remove: _Optional[bool] = ..., client_id: _Optional[str] = ..., user: _Optional[str] = ...) -> None: ...
 
 class EditRequest(_message.Message):
     __slots__ = ("conversation", "seq", "content_type", "text", "body", "client_id", "entities", "fields", "expect_epoch", "files")
@@ -526,7 +526,7 @@ class PinRequest(_message.Message):
     seq: int
     remove: bool
     client_id: str
-    def __init__(self, conversation: _Optional[str] = ..., seq: _Optional[int] = ..., remove: bool = ..., client_id: _Optional[str] = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., seq: _Optional[int] = ..., remove: _Optional[bool] = ..., client_id: _Optional[str] = ...) -> None: ...
 
 class VoteRequest(_message.Message):
     __slots__ = ("conversation", "seq", "choices", "client_id", "user", "expect_edited_seq")
@@ -648,7 +648,7 @@ class ListScheduledRequest(_message.Message):
     all: bool
     id: int
     after: str
-    def __init__(self, conversation: _Optional[str] = ..., all: bool = ..., id: _Optional[int] = ..., after: _Optional[str] = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., all: _Optional[bool] = ..., id: _Optional[int] = ..., after: _Optional[str] = ...) -> None: ...
 
 class ListScheduledResponse(_message.Message):
     __slots__ = ("messages", "next")
@@ -697,7 +697,7 @@ class ScheduledMessage(_message.Message):
     silent: bool
     system: bool
     files: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, id: _Optional[int] = ..., at_ms: _Optional[int] = ..., kind: _Optional[_Union[_event_pb2.EventKind, str]] = ..., content_type: _Optional[str] = ..., body: _Optional[bytes] = ..., reply_to: _Optional[int] = ..., refusal: _Optional[str] = ..., entities: _Optional[_Iterable[_Union[_event_pb2.TextEntity, _Mapping]]] = ..., vanish_after_ms: _Optional[int] = ..., vanish_from_read: bool = ..., user: _Optional[str] = ..., fields: _Optional[_Mapping[str, str]] = ..., silent: bool = ..., system: bool = ..., files: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., at_ms: _Optional[int] = ..., kind: _Optional[_Union[_event_pb2.EventKind, str]] = ..., content_type: _Optional[str] = ..., body: _Optional[bytes] = ..., reply_to: _Optional[int] = ..., refusal: _Optional[str] = ..., entities: _Optional[_Iterable[_Union[_event_pb2.TextEntity, _Mapping]]] = ..., vanish_after_ms: _Optional[int] = ..., vanish_from_read: _Optional[bool] = ..., user: _Optional[str] = ..., fields: _Optional[_Mapping[str, str]] = ..., silent: _Optional[bool] = ..., system: _Optional[bool] = ..., files: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class UpdateResponse(_message.Message):
     __slots__ = ("seq", "version", "repeat")
@@ -707,7 +707,7 @@ class UpdateResponse(_message.Message):
     seq: int
     version: int
     repeat: bool
-    def __init__(self, seq: _Optional[int] = ..., version: _Optional[int] = ..., repeat: bool = ...) -> None: ...
+    def __init__(self, seq: _Optional[int] = ..., version: _Optional[int] = ..., repeat: _Optional[bool] = ...) -> None: ...
 
 class RelateResponse(_message.Message):
     __slots__ = ("seq",)
@@ -721,7 +721,7 @@ class ShowRequest(_message.Message):
     LINEARIZABLE_FIELD_NUMBER: _ClassVar[int]
     conversation: str
     linearizable: bool
-    def __init__(self, conversation: _Optional[str] = ..., linearizable: bool = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., linearizable: _Optional[bool] = ...) -> None: ...
 
 class ListRequest(_message.Message):
     __slots__ = ("after", "limit", "archived", "request", "with_fields", "allow_partial")
@@ -737,7 +737,7 @@ class ListRequest(_message.Message):
     request: bool
     with_fields: bool
     allow_partial: bool
-    def __init__(self, after: _Optional[str] = ..., limit: _Optional[int] = ..., archived: bool = ..., request: bool = ..., with_fields: bool = ..., allow_partial: bool = ...) -> None: ...
+    def __init__(self, after: _Optional[str] = ..., limit: _Optional[int] = ..., archived: _Optional[bool] = ..., request: _Optional[bool] = ..., with_fields: _Optional[bool] = ..., allow_partial: _Optional[bool] = ...) -> None: ...
 
 class SendStateRequest(_message.Message):
     __slots__ = ("conversation",)
@@ -789,7 +789,7 @@ class RestrictRequest(_message.Message):
     for_ms: int
     lift: bool
     client_id: str
-    def __init__(self, conversation: _Optional[str] = ..., user: _Optional[str] = ..., restriction: _Optional[_Union[_event_pb2.Restriction, str]] = ..., for_ms: _Optional[int] = ..., lift: bool = ..., client_id: _Optional[str] = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., user: _Optional[str] = ..., restriction: _Optional[_Union[_event_pb2.Restriction, str]] = ..., for_ms: _Optional[int] = ..., lift: _Optional[bool] = ..., client_id: _Optional[str] = ...) -> None: ...
 
 class ListBansRequest(_message.Message):
     __slots__ = ("conversation", "after", "limit")
@@ -859,7 +859,7 @@ class CreateLinkRequest(_message.Message):
     max_uses: int
     approval: bool
     client_id: str
-    def __init__(self, conversation: _Optional[str] = ..., for_ms: _Optional[int] = ..., max_uses: _Optional[int] = ..., approval: bool = ..., client_id: _Optional[str] = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., for_ms: _Optional[int] = ..., max_uses: _Optional[int] = ..., approval: _Optional[bool] = ..., client_id: _Optional[str] = ...) -> None: ...
 
 class CreateLinkResponse(_message.Message):
     __slots__ = ("token", "link")
@@ -911,7 +911,7 @@ class JoinResponse(_message.Message):
     conversation: str
     seq: int
     waiting: bool
-    def __init__(self, conversation: _Optional[str] = ..., seq: _Optional[int] = ..., waiting: bool = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., seq: _Optional[int] = ..., waiting: _Optional[bool] = ...) -> None: ...
 
 class ListApplicantsRequest(_message.Message):
     __slots__ = ("conversation", "after", "limit")
@@ -951,7 +951,7 @@ class AnswerApplicantRequest(_message.Message):
     user: str
     refuse: bool
     client_id: str
-    def __init__(self, conversation: _Optional[str] = ..., user: _Optional[str] = ..., refuse: bool = ..., client_id: _Optional[str] = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., user: _Optional[str] = ..., refuse: _Optional[bool] = ..., client_id: _Optional[str] = ...) -> None: ...
 
 class ExplainRequest(_message.Message):
     __slots__ = ("conversation", "user")
@@ -981,7 +981,7 @@ class Explanation(_message.Message):
     allowed: bool
     needed: _event_pb2.Role
     refusal: _event_pb2.Refusal
-    def __init__(self, permission: _Optional[_Union[_event_pb2.Permission, str]] = ..., allowed: bool = ..., needed: _Optional[_Union[_event_pb2.Role, str]] = ..., refusal: _Optional[_Union[_event_pb2.Refusal, _Mapping]] = ...) -> None: ...
+    def __init__(self, permission: _Optional[_Union[_event_pb2.Permission, str]] = ..., allowed: _Optional[bool] = ..., needed: _Optional[_Union[_event_pb2.Role, str]] = ..., refusal: _Optional[_Union[_event_pb2.Refusal, _Mapping]] = ...) -> None: ...
 
 class Profile(_message.Message):
     __slots__ = ("name", "picture", "fields")
@@ -1018,7 +1018,7 @@ class GetProfilesRequest(_message.Message):
     ALLOW_PARTIAL_FIELD_NUMBER: _ClassVar[int]
     users: _containers.RepeatedScalarFieldContainer[str]
     allow_partial: bool
-    def __init__(self, users: _Optional[_Iterable[str]] = ..., allow_partial: bool = ...) -> None: ...
+    def __init__(self, users: _Optional[_Iterable[str]] = ..., allow_partial: _Optional[bool] = ...) -> None: ...
 
 class GetProfilesResponse(_message.Message):
     __slots__ = ("profiles", "left", "partial")
@@ -1028,7 +1028,7 @@ class GetProfilesResponse(_message.Message):
     profiles: _containers.RepeatedCompositeFieldContainer[UserProfile]
     left: _containers.RepeatedScalarFieldContainer[str]
     partial: bool
-    def __init__(self, profiles: _Optional[_Iterable[_Union[UserProfile, _Mapping]]] = ..., left: _Optional[_Iterable[str]] = ..., partial: bool = ...) -> None: ...
+    def __init__(self, profiles: _Optional[_Iterable[_Union[UserProfile, _Mapping]]] = ..., left: _Optional[_Iterable[str]] = ..., partial: _Optional[bool] = ...) -> None: ...
 
 class UserProfile(_message.Message):
     __slots__ = ("user", "profile")
@@ -1060,7 +1060,7 @@ class SetViewRequest(_message.Message):
     save: int
     unsave: int
     hidden: bool
-    def __init__(self, conversation: _Optional[str] = ..., archived: bool = ..., favourite: _Optional[int] = ..., muted: bool = ..., mute_for_ms: _Optional[int] = ..., unread: bool = ..., draft: _Optional[str] = ..., save: _Optional[int] = ..., unsave: _Optional[int] = ..., hidden: bool = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., archived: _Optional[bool] = ..., favourite: _Optional[int] = ..., muted: _Optional[bool] = ..., mute_for_ms: _Optional[int] = ..., unread: _Optional[bool] = ..., draft: _Optional[str] = ..., save: _Optional[int] = ..., unsave: _Optional[int] = ..., hidden: _Optional[bool] = ...) -> None: ...
 
 class SetViewResponse(_message.Message):
     __slots__ = ()
@@ -1072,7 +1072,7 @@ class BlockRequest(_message.Message):
     REMOVE_FIELD_NUMBER: _ClassVar[int]
     user: str
     remove: bool
-    def __init__(self, user: _Optional[str] = ..., remove: bool = ...) -> None: ...
+    def __init__(self, user: _Optional[str] = ..., remove: _Optional[bool] = ...) -> None: ...
 
 class BlockResponse(_message.Message):
     __slots__ = ()
@@ -1126,7 +1126,7 @@ class Welcome(_message.Message):
     addressed_signals: bool
     encryption: _event_pb2.EncryptionMode
     retention_ms: int
-    def __init__(self, version: _Optional[int] = ..., session_no: _Optional[int] = ..., app: _Optional[str] = ..., user: _Optional[str] = ..., device: _Optional[str] = ..., max_frame_bytes: _Optional[int] = ..., max_body_bytes: _Optional[int] = ..., max_in_flight: _Optional[int] = ..., server_ms: _Optional[int] = ..., gateway: _Optional[str] = ..., max_run_sends: _Optional[int] = ..., gateways: _Optional[_Iterable[str]] = ..., addressed_signals: bool = ..., encryption: _Optional[_Union[_event_pb2.EncryptionMode, str]] = ..., retention_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, version: _Optional[int] = ..., session_no: _Optional[int] = ..., app: _Optional[str] = ..., user: _Optional[str] = ..., device: _Optional[str] = ..., max_frame_bytes: _Optional[int] = ..., max_body_bytes: _Optional[int] = ..., max_in_flight: _Optional[int] = ..., server_ms: _Optional[int] = ..., gateway: _Optional[str] = ..., max_run_sends: _Optional[int] = ..., gateways: _Optional[_Iterable[str]] = ..., addressed_signals: _Optional[bool] = ..., encryption: _Optional[_Union[_event_pb2.EncryptionMode, str]] = ..., retention_ms: _Optional[int] = ...) -> None: ...
 
 class Events(_message.Message):
     __slots__ = ("conversation", "items")
@@ -1162,7 +1162,7 @@ class ConversationState(_message.Message):
     outsider: bool
     sight: int
     first_seq: int
-    def __init__(self, conversation: _Optional[str] = ..., head: _Optional[int] = ..., last_send_no: _Optional[int] = ..., done_no: _Optional[int] = ..., delivered: _Optional[int] = ..., read: _Optional[int] = ..., refusal: _Optional[_Union[_event_pb2.Refusal, _Mapping]] = ..., after_seq: _Optional[int] = ..., told: _Optional[_Union[ReceivedPosition, _Mapping]] = ..., outsider: bool = ..., sight: _Optional[int] = ..., first_seq: _Optional[int] = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., head: _Optional[int] = ..., last_send_no: _Optional[int] = ..., done_no: _Optional[int] = ..., delivered: _Optional[int] = ..., read: _Optional[int] = ..., refusal: _Optional[_Union[_event_pb2.Refusal, _Mapping]] = ..., after_seq: _Optional[int] = ..., told: _Optional[_Union[ReceivedPosition, _Mapping]] = ..., outsider: _Optional[bool] = ..., sight: _Optional[int] = ..., first_seq: _Optional[int] = ...) -> None: ...
 
 class UpToDate(_message.Message):
     __slots__ = ("conversations",)
@@ -1210,7 +1210,7 @@ class Sent(_message.Message):
     stamp_ms: int
     repeat: bool
     more: int
-    def __init__(self, conversation: _Optional[str] = ..., send_no: _Optional[int] = ..., seq: _Optional[int] = ..., stamp_ms: _Optional[int] = ..., repeat: bool = ..., more: _Optional[int] = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., send_no: _Optional[int] = ..., seq: _Optional[int] = ..., stamp_ms: _Optional[int] = ..., repeat: _Optional[bool] = ..., more: _Optional[int] = ...) -> None: ...
 
 class SendRefused(_message.Message):
     __slots__ = ("conversation", "send_no", "refusal")
@@ -1306,7 +1306,7 @@ class HistoryResponse(_message.Message):
     older_seq: int
     newer_seq: int
     outsider: bool
-    def __init__(self, items: _Optional[_Iterable[_Union[_event_pb2.Item, _Mapping]]] = ..., head: _Optional[int] = ..., more: bool = ..., events: _Optional[_Iterable[_Union[_event_pb2.Event, _Mapping]]] = ..., sight: _Optional[int] = ..., related: _Optional[_Iterable[_Union[Related, _Mapping]]] = ..., older_seq: _Optional[int] = ..., newer_seq: _Optional[int] = ..., outsider: bool = ...) -> None: ...
+    def __init__(self, items: _Optional[_Iterable[_Union[_event_pb2.Item, _Mapping]]] = ..., head: _Optional[int] = ..., more: _Optional[bool] = ..., events: _Optional[_Iterable[_Union[_event_pb2.Event, _Mapping]]] = ..., sight: _Optional[int] = ..., related: _Optional[_Iterable[_Union[Related, _Mapping]]] = ..., older_seq: _Optional[int] = ..., newer_seq: _Optional[int] = ..., outsider: _Optional[bool] = ...) -> None: ...
 
 class Related(_message.Message):
     __slots__ = ("seq", "reactions", "reactions_seq", "edited_seq", "edit", "replies", "replied_seq", "pinned", "poll", "unread_replies")
@@ -1330,7 +1330,7 @@ class Related(_message.Message):
     pinned: bool
     poll: _event_pb2.PollResult
     unread_replies: int
-    def __init__(self, seq: _Optional[int] = ..., reactions: _Optional[_Iterable[_Union[_event_pb2.Reaction, _Mapping]]] = ..., reactions_seq: _Optional[int] = ..., edited_seq: _Optional[int] = ..., edit: _Optional[bytes] = ..., replies: _Optional[int] = ..., replied_seq: _Optional[int] = ..., pinned: bool = ..., poll: _Optional[_Union[_event_pb2.PollResult, _Mapping]] = ..., unread_replies: _Optional[int] = ...) -> None: ...
+    def __init__(self, seq: _Optional[int] = ..., reactions: _Optional[_Iterable[_Union[_event_pb2.Reaction, _Mapping]]] = ..., reactions_seq: _Optional[int] = ..., edited_seq: _Optional[int] = ..., edit: _Optional[bytes] = ..., replies: _Optional[int] = ..., replied_seq: _Optional[int] = ..., pinned: _Optional[bool] = ..., poll: _Optional[_Union[_event_pb2.PollResult, _Mapping]] = ..., unread_replies: _Optional[int] = ...) -> None: ...
 
 class CreateResponse(_message.Message):
     __slots__ = ("conversation", "seq", "repeat", "invited", "left_out")
@@ -1344,7 +1344,7 @@ class CreateResponse(_message.Message):
     repeat: bool
     invited: _containers.RepeatedScalarFieldContainer[str]
     left_out: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, conversation: _Optional[str] = ..., seq: _Optional[int] = ..., repeat: bool = ..., invited: _Optional[_Iterable[str]] = ..., left_out: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., seq: _Optional[int] = ..., repeat: _Optional[bool] = ..., invited: _Optional[_Iterable[str]] = ..., left_out: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ParticipantResponse(_message.Message):
     __slots__ = ("seq", "version", "repeat", "invited")
@@ -1356,7 +1356,7 @@ class ParticipantResponse(_message.Message):
     version: int
     repeat: bool
     invited: bool
-    def __init__(self, seq: _Optional[int] = ..., version: _Optional[int] = ..., repeat: bool = ..., invited: bool = ...) -> None: ...
+    def __init__(self, seq: _Optional[int] = ..., version: _Optional[int] = ..., repeat: _Optional[bool] = ..., invited: _Optional[bool] = ...) -> None: ...
 
 class ListResponse(_message.Message):
     __slots__ = ("conversations", "next", "partial")
@@ -1366,7 +1366,7 @@ class ListResponse(_message.Message):
     conversations: _containers.RepeatedCompositeFieldContainer[_event_pb2.Conversation]
     next: str
     partial: bool
-    def __init__(self, conversations: _Optional[_Iterable[_Union[_event_pb2.Conversation, _Mapping]]] = ..., next: _Optional[str] = ..., partial: bool = ...) -> None: ...
+    def __init__(self, conversations: _Optional[_Iterable[_Union[_event_pb2.Conversation, _Mapping]]] = ..., next: _Optional[str] = ..., partial: _Optional[bool] = ...) -> None: ...
 
 class SendStateResponse(_message.Message):
     __slots__ = ("last", "done_no")

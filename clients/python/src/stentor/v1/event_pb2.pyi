@@ -331,7 +331,7 @@ class EventHeader(_message.Message):
     system: bool
     confidential: bool
     files: _containers.RepeatedCompositeFieldContainer[Attachment]
-    def __init__(self, seq: _Optional[int] = ..., kind: _Optional[_Union[EventKind, str]] = ..., sender: _Optional[bytes] = ..., device: _Optional[bytes] = ..., send_no: _Optional[int] = ..., client_id: _Optional[bytes] = ..., content_type: _Optional[bytes] = ..., sent_at_ms: _Optional[int] = ..., stamp_ms: _Optional[int] = ..., subject: _Optional[bytes] = ..., role: _Optional[_Union[Role, str]] = ..., conversation_kind: _Optional[_Union[ConversationKind, str]] = ..., version: _Optional[int] = ..., epoch: _Optional[int] = ..., relation: _Optional[_Union[Relation, str]] = ..., about_seq: _Optional[int] = ..., reaction: _Optional[bytes] = ..., time_ms: _Optional[int] = ..., message_no: _Optional[int] = ..., erased: bool = ..., choices: _Optional[_Iterable[int]] = ..., vanishes_ms: _Optional[int] = ..., entities: _Optional[_Iterable[_Union[TextEntity, _Mapping]]] = ..., vanish_after_read_ms: _Optional[int] = ..., from_seq: _Optional[int] = ..., fields: _Optional[_Mapping[str, str]] = ..., silent: bool = ..., system: bool = ..., confidential: bool = ..., files: _Optional[_Iterable[_Union[Attachment, _Mapping]]] = ...) -> None: ...
+    def __init__(self, seq: _Optional[int] = ..., kind: _Optional[_Union[EventKind, str]] = ..., sender: _Optional[bytes] = ..., device: _Optional[bytes] = ..., send_no: _Optional[int] = ..., client_id: _Optional[bytes] = ..., content_type: _Optional[bytes] = ..., sent_at_ms: _Optional[int] = ..., stamp_ms: _Optional[int] = ..., subject: _Optional[bytes] = ..., role: _Optional[_Union[Role, str]] = ..., conversation_kind: _Optional[_Union[ConversationKind, str]] = ..., version: _Optional[int] = ..., epoch: _Optional[int] = ..., relation: _Optional[_Union[Relation, str]] = ..., about_seq: _Optional[int] = ..., reaction: _Optional[bytes] = ..., time_ms: _Optional[int] = ..., message_no: _Optional[int] = ..., erased: _Optional[bool] = ..., choices: _Optional[_Iterable[int]] = ..., vanishes_ms: _Optional[int] = ..., entities: _Optional[_Iterable[_Union[TextEntity, _Mapping]]] = ..., vanish_after_read_ms: _Optional[int] = ..., from_seq: _Optional[int] = ..., fields: _Optional[_Mapping[str, str]] = ..., silent: _Optional[bool] = ..., system: _Optional[bool] = ..., confidential: _Optional[bool] = ..., files: _Optional[_Iterable[_Union[Attachment, _Mapping]]] = ...) -> None: ...
 
 class Event(_message.Message):
     __slots__ = ("seq", "kind", "sender", "device", "send_no", "client_id", "content_type", "sent_at_ms", "stamp_ms", "text", "body", "subject", "role", "conversation_kind", "version", "epoch", "hidden", "relation", "about_seq", "reaction", "reactions", "reactions_seq", "time_ms", "edited_seq", "replies", "replied_seq", "deleted", "pinned", "poll", "choices", "details", "vanishes_ms", "access", "entities", "vanish_after_read_ms", "from_seq", "erasure", "unread_replies", "fields", "silent", "system", "files", "call", "card", "anonymous")
@@ -432,7 +432,7 @@ class Event(_message.Message):
     call: CallChange
     card: CardChange
     anonymous: bool
-    def __init__(self, seq: _Optional[int] = ..., kind: _Optional[_Union[EventKind, str]] = ..., sender: _Optional[str] = ..., device: _Optional[str] = ..., send_no: _Optional[int] = ..., client_id: _Optional[str] = ..., content_type: _Optional[str] = ..., sent_at_ms: _Optional[int] = ..., stamp_ms: _Optional[int] = ..., text: _Optional[str] = ..., body: _Optional[bytes] = ..., subject: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., conversation_kind: _Optional[_Union[ConversationKind, str]] = ..., version: _Optional[int] = ..., epoch: _Optional[int] = ..., hidden: _Optional[_Union[Hidden, _Mapping]] = ..., relation: _Optional[_Union[Relation, str]] = ..., about_seq: _Optional[int] = ..., reaction: _Optional[str] = ..., reactions: _Optional[_Iterable[_Union[Reaction, _Mapping]]] = ..., reactions_seq: _Optional[int] = ..., time_ms: _Optional[int] = ..., edited_seq: _Optional[int] = ..., replies: _Optional[int] = ..., replied_seq: _Optional[int] = ..., deleted: bool = ..., pinned: bool = ..., poll: _Optional[_Union[PollResult, _Mapping]] = ..., choices: _Optional[_Iterable[int]] = ..., details: _Optional[_Union[Details, _Mapping]] = ..., vanishes_ms: _Optional[int] = ..., access: _Optional[_Union[AccessChange, _Mapping]] = ..., entities: _Optional[_Iterable[_Union[TextEntity, _Mapping]]] = ..., vanish_after_read_ms: _Optional[int] = ..., from_seq: _Optional[int] = ..., erasure: _Optional[_Union[Erasure, _Mapping]] = ..., unread_replies: _Optional[int] = ..., fields: _Optional[_Mapping[str, str]] = ..., silent: bool = ..., system: bool = ..., files: _Optional[_Iterable[_Union[Attachment, _Mapping]]] = ..., call: _Optional[_Union[CallChange, _Mapping]] = ..., card: _Optional[_Union[CardChange, _Mapping]] = ..., anonymous: bool = ...) -> None: ...
+    def __init__(self, seq: _Optional[int] = ..., kind: _Optional[_Union[EventKind, str]] = ..., sender: _Optional[str] = ..., device: _Optional[str] = ..., send_no: _Optional[int] = ..., client_id: _Optional[str] = ..., content_type: _Optional[str] = ..., sent_at_ms: _Optional[int] = ..., stamp_ms: _Optional[int] = ..., text: _Optional[str] = ..., body: _Optional[bytes] = ..., subject: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., conversation_kind: _Optional[_Union[ConversationKind, str]] = ..., version: _Optional[int] = ..., epoch: _Optional[int] = ..., hidden: _Optional[_Union[Hidden, _Mapping]] = ..., relation: _Optional[_Union[Relation, str]] = ..., about_seq: _Optional[int] = ..., reaction: _Optional[str] = ..., reactions: _Optional[_Iterable[_Union[Reaction, _Mapping]]] = ..., reactions_seq: _Optional[int] = ..., time_ms: _Optional[int] = ..., edited_seq: _Optional[int] = ..., replies: _Optional[int] = ..., replied_seq: _Optional[int] = ..., deleted: _Optional[bool] = ..., pinned: _Optional[bool] = ..., poll: _Optional[_Union[PollResult, _Mapping]] = ..., choices: _Optional[_Iterable[int]] = ..., details: _Optional[_Union[Details, _Mapping]] = ..., vanishes_ms: _Optional[int] = ..., access: _Optional[_Union[AccessChange, _Mapping]] = ..., entities: _Optional[_Iterable[_Union[TextEntity, _Mapping]]] = ..., vanish_after_read_ms: _Optional[int] = ..., from_seq: _Optional[int] = ..., erasure: _Optional[_Union[Erasure, _Mapping]] = ..., unread_replies: _Optional[int] = ..., fields: _Optional[_Mapping[str, str]] = ..., silent: _Optional[bool] = ..., system: _Optional[bool] = ..., files: _Optional[_Iterable[_Union[Attachment, _Mapping]]] = ..., call: _Optional[_Union[CallChange, _Mapping]] = ..., card: _Optional[_Union[CardChange, _Mapping]] = ..., anonymous: _Optional[bool] = ...) -> None: ...
 
 class CardChange(_message.Message):
     __slots__ = ("task", "done", "assigned", "attendance", "payment", "status", "reminder")
@@ -450,7 +450,7 @@ class CardChange(_message.Message):
     payment: str
     status: PaymentStatus
     reminder: bool
-    def __init__(self, task: _Optional[str] = ..., done: bool = ..., assigned: bool = ..., attendance: _Optional[_Union[Attendance, str]] = ..., payment: _Optional[str] = ..., status: _Optional[_Union[PaymentStatus, str]] = ..., reminder: bool = ...) -> None: ...
+    def __init__(self, task: _Optional[str] = ..., done: _Optional[bool] = ..., assigned: _Optional[bool] = ..., attendance: _Optional[_Union[Attendance, str]] = ..., payment: _Optional[str] = ..., status: _Optional[_Union[PaymentStatus, str]] = ..., reminder: _Optional[bool] = ...) -> None: ...
 
 class CallChange(_message.Message):
     __slots__ = ("call", "step", "video", "reason", "duration_ms", "ring_ms", "silent")
@@ -468,7 +468,7 @@ class CallChange(_message.Message):
     duration_ms: int
     ring_ms: int
     silent: bool
-    def __init__(self, call: _Optional[int] = ..., step: _Optional[_Union[CallStep, str]] = ..., video: bool = ..., reason: _Optional[_Union[CallReason, str]] = ..., duration_ms: _Optional[int] = ..., ring_ms: _Optional[int] = ..., silent: bool = ...) -> None: ...
+    def __init__(self, call: _Optional[int] = ..., step: _Optional[_Union[CallStep, str]] = ..., video: _Optional[bool] = ..., reason: _Optional[_Union[CallReason, str]] = ..., duration_ms: _Optional[int] = ..., ring_ms: _Optional[int] = ..., silent: _Optional[bool] = ...) -> None: ...
 
 class CommitEvent(_message.Message):
     __slots__ = ("message", "reset", "added")
@@ -478,7 +478,7 @@ class CommitEvent(_message.Message):
     message: bytes
     reset: bool
     added: _containers.RepeatedScalarFieldContainer[bytes]
-    def __init__(self, message: _Optional[bytes] = ..., reset: bool = ..., added: _Optional[_Iterable[bytes]] = ...) -> None: ...
+    def __init__(self, message: _Optional[bytes] = ..., reset: _Optional[bool] = ..., added: _Optional[_Iterable[bytes]] = ...) -> None: ...
 
 class Attachment(_message.Message):
     __slots__ = ("id", "kind", "width", "height")
@@ -548,7 +548,7 @@ class Details(_message.Message):
     retention_ms: int
     conversations: _containers.ScalarMap[str, str]
     open_to: str
-    def __init__(self, title: _Optional[str] = ..., description: _Optional[str] = ..., picture: _Optional[str] = ..., vanish_after_ms: _Optional[int] = ..., fields: _Optional[_Mapping[str, str]] = ..., vanish_from_read: bool = ..., retention_ms: _Optional[int] = ..., conversations: _Optional[_Mapping[str, str]] = ..., open_to: _Optional[str] = ...) -> None: ...
+    def __init__(self, title: _Optional[str] = ..., description: _Optional[str] = ..., picture: _Optional[str] = ..., vanish_after_ms: _Optional[int] = ..., fields: _Optional[_Mapping[str, str]] = ..., vanish_from_read: _Optional[bool] = ..., retention_ms: _Optional[int] = ..., conversations: _Optional[_Mapping[str, str]] = ..., open_to: _Optional[str] = ...) -> None: ...
 
 class PollResult(_message.Message):
     __slots__ = ("votes", "own", "voters", "ended")
@@ -560,7 +560,7 @@ class PollResult(_message.Message):
     own: _containers.RepeatedScalarFieldContainer[int]
     voters: int
     ended: bool
-    def __init__(self, votes: _Optional[_Iterable[int]] = ..., own: _Optional[_Iterable[int]] = ..., voters: _Optional[int] = ..., ended: bool = ...) -> None: ...
+    def __init__(self, votes: _Optional[_Iterable[int]] = ..., own: _Optional[_Iterable[int]] = ..., voters: _Optional[int] = ..., ended: _Optional[bool] = ...) -> None: ...
 
 class Permissions(_message.Message):
     __slots__ = ("send", "react", "pin", "invite", "change_details", "delete_messages", "slow_mode_s", "public", "live", "live_events_per_s")
@@ -584,7 +584,7 @@ class Permissions(_message.Message):
     public: bool
     live: bool
     live_events_per_s: int
-    def __init__(self, send: _Optional[_Union[Role, str]] = ..., react: _Optional[_Union[Role, str]] = ..., pin: _Optional[_Union[Role, str]] = ..., invite: _Optional[_Union[Role, str]] = ..., change_details: _Optional[_Union[Role, str]] = ..., delete_messages: _Optional[_Union[Role, str]] = ..., slow_mode_s: _Optional[int] = ..., public: bool = ..., live: bool = ..., live_events_per_s: _Optional[int] = ...) -> None: ...
+    def __init__(self, send: _Optional[_Union[Role, str]] = ..., react: _Optional[_Union[Role, str]] = ..., pin: _Optional[_Union[Role, str]] = ..., invite: _Optional[_Union[Role, str]] = ..., change_details: _Optional[_Union[Role, str]] = ..., delete_messages: _Optional[_Union[Role, str]] = ..., slow_mode_s: _Optional[int] = ..., public: _Optional[bool] = ..., live: _Optional[bool] = ..., live_events_per_s: _Optional[int] = ...) -> None: ...
 
 class AccessChange(_message.Message):
     __slots__ = ("permissions", "restriction", "lifted", "until_ms", "link", "revoked", "refused")
@@ -602,7 +602,7 @@ class AccessChange(_message.Message):
     link: JoinLink
     revoked: bool
     refused: bool
-    def __init__(self, permissions: _Optional[_Union[Permissions, _Mapping]] = ..., restriction: _Optional[_Union[Restriction, str]] = ..., lifted: bool = ..., until_ms: _Optional[int] = ..., link: _Optional[_Union[JoinLink, _Mapping]] = ..., revoked: bool = ..., refused: bool = ...) -> None: ...
+    def __init__(self, permissions: _Optional[_Union[Permissions, _Mapping]] = ..., restriction: _Optional[_Union[Restriction, str]] = ..., lifted: _Optional[bool] = ..., until_ms: _Optional[int] = ..., link: _Optional[_Union[JoinLink, _Mapping]] = ..., revoked: _Optional[bool] = ..., refused: _Optional[bool] = ...) -> None: ...
 
 class JoinLink(_message.Message):
     __slots__ = ("link", "created_by", "created_ms", "ends_ms", "max_uses", "uses", "approval", "suspended")
@@ -622,7 +622,7 @@ class JoinLink(_message.Message):
     uses: int
     approval: bool
     suspended: bool
-    def __init__(self, link: _Optional[str] = ..., created_by: _Optional[str] = ..., created_ms: _Optional[int] = ..., ends_ms: _Optional[int] = ..., max_uses: _Optional[int] = ..., uses: _Optional[int] = ..., approval: bool = ..., suspended: bool = ...) -> None: ...
+    def __init__(self, link: _Optional[str] = ..., created_by: _Optional[str] = ..., created_ms: _Optional[int] = ..., ends_ms: _Optional[int] = ..., max_uses: _Optional[int] = ..., uses: _Optional[int] = ..., approval: _Optional[bool] = ..., suspended: _Optional[bool] = ...) -> None: ...
 
 class Reaction(_message.Message):
     __slots__ = ("reaction", "count", "own")
@@ -632,7 +632,7 @@ class Reaction(_message.Message):
     reaction: str
     count: int
     own: bool
-    def __init__(self, reaction: _Optional[str] = ..., count: _Optional[int] = ..., own: bool = ...) -> None: ...
+    def __init__(self, reaction: _Optional[str] = ..., count: _Optional[int] = ..., own: _Optional[bool] = ...) -> None: ...
 
 class Hidden(_message.Message):
     __slots__ = ("to", "reason")
@@ -669,7 +669,7 @@ class Participant(_message.Message):
     muted: bool
     muted_until_ms: int
     waiting: _containers.RepeatedCompositeFieldContainer[SeqRange]
-    def __init__(self, user: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., since_seq: _Optional[int] = ..., delivered: _Optional[int] = ..., read: _Optional[int] = ..., muted: bool = ..., muted_until_ms: _Optional[int] = ..., waiting: _Optional[_Iterable[_Union[SeqRange, _Mapping]]] = ...) -> None: ...
+    def __init__(self, user: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., since_seq: _Optional[int] = ..., delivered: _Optional[int] = ..., read: _Optional[int] = ..., muted: _Optional[bool] = ..., muted_until_ms: _Optional[int] = ..., waiting: _Optional[_Iterable[_Union[SeqRange, _Mapping]]] = ...) -> None: ...
 
 class SeqRange(_message.Message):
     __slots__ = ("to",)
@@ -736,7 +736,7 @@ class Conversation(_message.Message):
     last_call_seq: int
     encrypted: bool
     viewers: int
-    def __init__(self, conversation: _Optional[str] = ..., kind: _Optional[_Union[ConversationKind, str]] = ..., head: _Optional[int] = ..., version: _Optional[int] = ..., epoch: _Optional[int] = ..., participants: _Optional[int] = ..., role: _Optional[_Union[Role, str]] = ..., since_seq: _Optional[int] = ..., read: _Optional[int] = ..., unread: _Optional[int] = ..., newest_ms: _Optional[int] = ..., max_body_bytes: _Optional[int] = ..., details: _Optional[_Union[Details, _Mapping]] = ..., pinned: _Optional[_Iterable[int]] = ..., view: _Optional[_Union[ConversationView, _Mapping]] = ..., permissions: _Optional[_Union[Permissions, _Mapping]] = ..., muted: bool = ..., muted_until_ms: _Optional[int] = ..., mentions: _Optional[_Iterable[int]] = ..., request_pending: bool = ..., space: bool = ..., last_message_seq: _Optional[int] = ..., ownerless: bool = ..., conceal_subscribers: bool = ..., call: _Optional[int] = ..., last_call_seq: _Optional[int] = ..., encrypted: bool = ..., viewers: _Optional[int] = ...) -> None: ...
+    def __init__(self, conversation: _Optional[str] = ..., kind: _Optional[_Union[ConversationKind, str]] = ..., head: _Optional[int] = ..., version: _Optional[int] = ..., epoch: _Optional[int] = ..., participants: _Optional[int] = ..., role: _Optional[_Union[Role, str]] = ..., since_seq: _Optional[int] = ..., read: _Optional[int] = ..., unread: _Optional[int] = ..., newest_ms: _Optional[int] = ..., max_body_bytes: _Optional[int] = ..., details: _Optional[_Union[Details, _Mapping]] = ..., pinned: _Optional[_Iterable[int]] = ..., view: _Optional[_Union[ConversationView, _Mapping]] = ..., permissions: _Optional[_Union[Permissions, _Mapping]] = ..., muted: _Optional[bool] = ..., muted_until_ms: _Optional[int] = ..., mentions: _Optional[_Iterable[int]] = ..., request_pending: _Optional[bool] = ..., space: _Optional[bool] = ..., last_message_seq: _Optional[int] = ..., ownerless: _Optional[bool] = ..., conceal_subscribers: _Optional[bool] = ..., call: _Optional[int] = ..., last_call_seq: _Optional[int] = ..., encrypted: _Optional[bool] = ..., viewers: _Optional[int] = ...) -> None: ...
 
 class ConversationView(_message.Message):
     __slots__ = ("archived", "favourite", "muted", "muted_until_ms", "request", "declined", "unread", "draft", "saved", "hidden_seq", "cleared_seq", "deleted", "push_level")
@@ -766,7 +766,7 @@ class ConversationView(_message.Message):
     cleared_seq: int
     deleted: _containers.RepeatedScalarFieldContainer[int]
     push_level: PushLevel
-    def __init__(self, archived: bool = ..., favourite: _Optional[int] = ..., muted: bool = ..., muted_until_ms: _Optional[int] = ..., request: bool = ..., declined: bool = ..., unread: bool = ..., draft: _Optional[str] = ..., saved: _Optional[_Iterable[int]] = ..., hidden_seq: _Optional[int] = ..., cleared_seq: _Optional[int] = ..., deleted: _Optional[_Iterable[int]] = ..., push_level: _Optional[_Union[PushLevel, str]] = ...) -> None: ...
+    def __init__(self, archived: _Optional[bool] = ..., favourite: _Optional[int] = ..., muted: _Optional[bool] = ..., muted_until_ms: _Optional[int] = ..., request: _Optional[bool] = ..., declined: _Optional[bool] = ..., unread: _Optional[bool] = ..., draft: _Optional[str] = ..., saved: _Optional[_Iterable[int]] = ..., hidden_seq: _Optional[int] = ..., cleared_seq: _Optional[int] = ..., deleted: _Optional[_Iterable[int]] = ..., push_level: _Optional[_Union[PushLevel, str]] = ...) -> None: ...
 
 class Refusal(_message.Message):
     __slots__ = ("reason", "message", "retryable", "last", "until_ms")
@@ -780,4 +780,4 @@ class Refusal(_message.Message):
     retryable: bool
     last: int
     until_ms: int
-    def __init__(self, reason: _Optional[str] = ..., message: _Optional[str] = ..., retryable: bool = ..., last: _Optional[int] = ..., until_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, reason: _Optional[str] = ..., message: _Optional[str] = ..., retryable: _Optional[bool] = ..., last: _Optional[int] = ..., until_ms: _Optional[int] = ...) -> None: ...

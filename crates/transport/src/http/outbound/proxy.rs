@@ -42,7 +42,7 @@ pub(super) struct Proxy {
 
 impl Proxy {
     pub(super) fn configured(config: &OutboundConfig) -> Option<Self> {
-        let matcher = Matcher::builder().https(config.proxy.clone()?.0).no(config.no_proxy.join(",")).build();
+        let matcher = Matcher::builder().https(config.proxy.clone()?.0).no(config.no_proxy.join(",")).build_lossy();
         Some(Self { matcher, resolves: config.proxy_resolves })
     }
 

@@ -7,7 +7,7 @@ const CONTEXT: TraceContext = TraceContext { trace_high: 10, trace_low: 11, span
 
 fn request(headers: &[(&str, &str)]) -> Arc<RequestContext> {
     let builder = Request::post("/stentor.v1.Messages/Send");
-    let builder = headers.iter().fold(builder, |builder, (name, value)| builder.header(*name, *value));
+    let builder = headers.iter().fold(builder, |builder, (name, value)| builder.header(*name, value.as_bytes()));
     RequestContext::of(&builder.body(()).unwrap(), true).unwrap()
 }
 

@@ -16,7 +16,7 @@ use rustls_pki_types::CertificateDer;
 use stentor_proto::{frame::ClientFrame, v1};
 use tokio::task::JoinHandle;
 use tower::ServiceExt;
-use web_transport_proto::{ConnectError, ConnectRequest, ConnectResponse, Settings};
+use web_transport_proto::{ConnectRequest, ConnectResponse, Settings};
 
 use super::{opening::*, *};
 use crate::{
@@ -81,7 +81,11 @@ impl Page {
         let (addr, server) = (listener.local_addr(), tokio::spawn(serve(listener, within)));
         let mut roots = RootCertStore::empty();
         roots.add(trusted).unwrap();
-        let mut tls = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+        let mut tls = ClientConfig::builder_with_provider(crate::tls::provider())
+            .with_safe_default_protocol_versions()
+            .unwrap()
+            .with_root_certificates(roots)
+            .with_no_client_auth();
         tls.alpn_protocols = vec![ALPN_HTTP3.to_vec()];
         let config = quinn::ClientConfig::new(Arc::new(QuicClientConfig::try_from(tls).unwrap()));
         let connecting = quinn::Endpoint::client(ANY).unwrap().connect_with(config, addr, SERVER_NAME).unwrap();
@@ -163,7 +167,7 @@ async fn a_request_of_a_strange_page_or_for_something_else_is_refused() {
         let mut page = Page::new(PATIENCE).await;
         page.tell(SETTINGS).await;
         let answer = ConnectResponse::read(&mut page.ask(&request).await).await;
-        assert!(matches!(answer, Err(ConnectError::WrongStatus(Some(told))) if told == status), "{why}: {answer:?}");
+        assert_eq!(answer.unwrap().status, status, "{why}");
         assert_eq!(page.end().await.0, Err(why));
     }
 }

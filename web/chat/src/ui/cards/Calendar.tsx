@@ -47,7 +47,7 @@ export function CalendarCard({ room, event: { seq }, card }: CardProps<CalendarE
     chosen.value = attendance === own ? Attendance.UNSPECIFIED : attendance;
     // One response at a time, so that they cannot overtake each other.
     if (isWaiting) return;
-    for (let sent: Attendance | undefined; chosen.value !== sent; ) {
+    for (let sent: Attendance | undefined; chosen.value !== sent;) {
       sent = chosen.value;
       const request = { conversation: room.id, seq, attendance: sent };
       await room.client.call(Cards.method.respond, request).catch(room.chat.report);

@@ -55,7 +55,7 @@ function Task({ room, seq, task: { id, text }, state }: TaskProps): VNode {
     chosen.value = mine;
     // One change at a time, so that they cannot overtake each other.
     if (isWaiting) return;
-    for (let sent: typeof mine | undefined; chosen.value !== sent; ) {
+    for (let sent: typeof mine | undefined; chosen.value !== sent;) {
       sent = chosen.value;
       await change(sent ?? mine);
     }

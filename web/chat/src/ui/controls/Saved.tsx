@@ -30,7 +30,7 @@ async function readAll({ client }: Chat): Promise<Entry[]> {
   do {
     const page = await client.list({ after });
     for (const { conversation, view, details } of page.conversations) {
-      for (let seqs = view?.saved ?? []; seqs.length; ) {
+      for (let seqs = view?.saved ?? []; seqs.length;) {
         const asked = seqs.slice(0, SEQS_PER_CALL);
         const { events, newerSeq } = await client.history({ conversation, seqs: asked });
         // Long messages fill a page early.
