@@ -14,8 +14,7 @@ pub(crate) const HEARTBEAT: Duration = Duration::from_millis(150);
 /// A follower that acknowledged entries less than this long ago needs no heartbeat, in ms. Less than [`HEARTBEAT`], so
 /// that one never falls to the jitter of the one before.
 const HEARTBEAT_MIN_MS: u64 = 100;
-/// The timeout of a heartbeat, in ms. One is in flight at a time, so a longer round trip could not keep a lease. A replica
-/// that ticks does so at 13/64 of it.
+/// The timeout of a heartbeat, in ms. One is in flight at a time, so a longer round trip could not keep a lease.
 const HEARTBEAT_SPARE_MS: u64 = 490;
 /// The shortest wait of a follower that stands for election by itself, in ms. It begins when the leader's lease has ended. It is
 /// also how long a vote may take, with its fsync.
@@ -25,8 +24,7 @@ const ELECTION_MAX_MS: u64 = 1_000;
 /// How long a follower keeps its word to a leader. For this long after the start of a process we neither vote nor stand:
 /// openraft forgets whose lease it granted.
 pub(crate) const LEASE: Duration = Duration::from_millis(ELECTION_MAX_MS);
-/// How long a leader rests on a quorum's last word when it answers: a tenth less for clocks that run at different speeds,
-/// and another for what openraft counts too long (`network/client.rs`).
+/// How long a leader rests on a quorum's last word when it answers: a fifth less, for clocks that run at different speeds.
 pub(crate) const READ_LEASE: Duration = Duration::from_millis(ELECTION_MAX_MS - ELECTION_MAX_MS / 5);
 /// Entries per append request; bytes bound it before this does.
 const MAX_PAYLOAD_ENTRIES: u64 = 256;
@@ -44,7 +42,7 @@ pub(crate) fn config(shard: ShardId, elect: bool) -> Result<Arc<Config>, openraf
         election_timeout_max: ELECTION_MAX_MS,
         enable_elect: elect,
         enable_pre_vote: Some(true),
-        // The default lets a crashed leader come back in its own term and write other entries at the same log ids.
+        // With the default, a former leader stands at its start, within the first lease and even if it was replaced.
         enable_leader_restore: Some(false),
         allow_log_reversion: Some(false),
         // Checkpoints and purges are ours alone (docs/internals/storage.md, "Checkpoints").
@@ -58,7 +56,7 @@ pub(crate) fn config(shard: ShardId, elect: bool) -> Result<Arc<Config>, openraf
         install_snapshot_timeout: SNAPSHOT_TIMEOUT_MS,
         // Statistics that nobody reads, and rings of them in each replica.
         log_stage_capacity: Some(1),
-        backoff: "50ms 100ms 200ms ..500ms".into(),
+        backoff: Some("50ms 100ms 200ms ..500ms".into()),
         ..Config::default()
     };
     config.validate().map(Arc::new)

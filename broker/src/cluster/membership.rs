@@ -69,7 +69,7 @@ pub(crate) fn is_settled(view: &MetaView, hosted: &HostedShard) -> bool {
 }
 
 fn members(membership: &RaftMembership) -> Members {
-    Members { voters: membership.get_joint_config().clone(), learners: membership.learner_ids().collect() }
+    Members { voters: membership.get_joint_config().clone(), learners: membership.non_write_voter_ids().collect() }
 }
 
 /// The next step of a shard led here, and the membership that it was decided from.

@@ -133,7 +133,7 @@ async fn start(
     node.spawn(follow_leadership(node.clone(), hosted.clone(), known));
     if node.links.replaced.has(shard) {
         // Told while it was being opened: whoever looked for it then did not find it.
-        hosted.control().allow_elections(false);
+        hosted.idle.allow_elections(false);
     }
     node.spawn(runner::run(node.clone(), hosted.clone()));
     Ok(hosted)
@@ -148,7 +148,7 @@ async fn stand_later(node: Arc<Node>, hosted: Arc<HostedShard>) {
         applied.wait_for(|applied| owed.is_none() || *applied >= owed).await.is_ok()
     };
     if hosted.end.run_until_cancelled(stands).await == Some(true) {
-        hosted.control().allow_elections(!node.links.replaced.has(hosted.shard));
+        hosted.idle.allow_elections(!node.links.replaced.has(hosted.shard));
     }
 }
 

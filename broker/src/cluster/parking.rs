@@ -168,7 +168,7 @@ fn fit(
         matched >= Some(park.last_index) && caught_up(matched, last) && is_heard(id)
     };
     // A standby replica may be behind, but it must know its leader.
-    if !membership.learner_ids().all(|id| is_heard(&id) || !links.reaches(id.broker)) {
+    if !membership.non_write_voter_ids().all(|id| is_heard(&id) || !links.reaches(id.broker)) {
         return None;
     }
     let others: Vec<ReplicaId> = voters.iter().filter(|id| **id != hosted.own).copied().collect();

@@ -49,7 +49,7 @@ pub(crate) async fn leave(node: Arc<Node>, own: ReplicaId) {
             );
         }
         for hosted in shards.iter().filter_map(|shard| node.replicas.get(*shard)) {
-            hosted.control().allow_elections(false);
+            hosted.idle.allow_elections(false);
         }
         left = shards;
         if !left.is_empty() {

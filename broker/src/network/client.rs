@@ -1,5 +1,5 @@
 //! openraft's network client: pipelined appends per shard, with votes and heartbeats on a separate lane. A missing
-//! response is an error, and a response is held back while openraft would overestimate the lease from it.
+//! response is an error.
 
 use std::{collections::VecDeque, future::Future, sync::Arc, time::Duration};
 
@@ -10,8 +10,8 @@ use openraft::{
     errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable},
     network::RPCOption,
     raft::{
-        AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
-        TransferLeaderResponse, VoteRequest, VoteResponse,
+        AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
+        VoteRequest, VoteResponse,
     },
 };
 use stentor_engine::limits;
@@ -33,7 +33,7 @@ use super::{
 };
 
 type Error = RPCError<TypeConfig>;
-type AppendStream<'s> = BoxStream<'s, Result<StreamAppendResult<TypeConfig>, Error>>;
+type AppendStream<'s> = BoxStream<'s, Result<AppendResult<TypeConfig>, Error>>;
 
 /// How long an append may stay unanswered on a living line. A slow disk takes seconds for an fsync; a dead peer is
 /// found by the line's own signs of life long before.
@@ -45,9 +45,6 @@ const APPEND_TIMEOUT: Duration = Duration::from_secs(10);
 const COMMIT_NEWS: Duration = Duration::from_millis(5);
 /// In a parked shard, such news waits for every so many rounds of the broker, where that of all shards shares one message.
 const PARKED_NEWS_ROUNDS: u32 = 2;
-/// By so much openraft may count a lease from a later moment than that from which the follower keeps it; whoever rests on
-/// a lease takes it for shorter ([`crate::base::raft::READ_LEASE`]). As long as fsyncs take less, no answer waits for it.
-const LEASE_SLACK: Duration = Duration::from_millis(crate::base::raft::LEASE.as_millis() as u64 / 10);
 
 /// Makes the ways to the peers of one shard's replica.
 #[derive(Clone)]
@@ -146,15 +143,9 @@ impl RaftNetworkV2<TypeConfig> for Way {
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, Error> {
+    ) -> Result<AppendResult<TypeConfig>, Error> {
         let mut answers = self.stream_append(stream::iter([rpc]), option).await?;
-        match answers.next().await {
-            // The stream cuts large requests, so what was acknowledged is said and not assumed.
-            Some(Ok(Ok(last))) => Ok(AppendEntriesResponse::PartialSuccess(last)),
-            Some(Ok(Err(e))) => Ok(AppendEntriesResponse::from(Err(e))),
-            Some(Err(e)) => Err(e),
-            None => Err(RPCError::Network(NetworkError::from_string("no answer"))),
-        }
+        answers.next().await.unwrap_or_else(|| Err(RPCError::Network(NetworkError::from_string("no answer"))))
     }
 
     fn stream_append<'s, S>(&'s mut self, input: S, option: RPCOption) -> BoxFuture<'s, Result<AppendStream<'s>, Error>>
@@ -162,7 +153,7 @@ impl RaftNetworkV2<TypeConfig> for Way {
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
     {
         let patience = match self.lane {
-            // openraft itself gives a heartbeat up after this time.
+            // openraft sends no further heartbeat until this one has ended.
             Lane::Control => option.hard_ttl(),
             Lane::Append => APPEND_TIMEOUT,
         };
@@ -224,7 +215,7 @@ impl RaftNetworkV2<TypeConfig> for Way {
 /// Fails the first request. openraft waits between its attempts when it makes a request, and nowhere else: an error
 /// before that is followed by the next attempt at once, without an end (a leader whose members still have a lost
 /// directory of its own broker).
-fn after_first<S>(input: S, error: Error) -> impl Stream<Item = Result<StreamAppendResult<TypeConfig>, Error>> + Send
+fn after_first<S>(input: S, error: Error) -> impl Stream<Item = Result<AppendResult<TypeConfig>, Error>> + Send
 where
     S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin,
 {
@@ -243,8 +234,6 @@ struct InFlight {
     /// News of a commit that goes with the request behind it, whose answer is its own.
     rides: bool,
     bytes: usize,
-    /// When openraft made it, or a moment later.
-    made: Instant,
     sent: Instant,
     answer: Option<PeerAnswer>,
 }
@@ -252,8 +241,6 @@ struct InFlight {
 /// A request for which the line has no room yet.
 struct Unsent {
     request: AppendEntriesRequest<TypeConfig>,
-    last: Option<RaftLogId>,
-    made: Instant,
     bytes: usize,
 }
 
@@ -301,7 +288,7 @@ where
         }
     }
 
-    async fn next(mut self) -> Option<(Result<StreamAppendResult<TypeConfig>, Error>, Self)> {
+    async fn next(mut self) -> Option<(Result<AppendResult<TypeConfig>, Error>, Self)> {
         if self.ended {
             return None;
         }
@@ -317,7 +304,7 @@ where
     }
 
     /// The next answer, and whether the stream must end after it.
-    async fn step(&mut self) -> Option<Result<(StreamAppendResult<TypeConfig>, bool), Error>> {
+    async fn step(&mut self) -> Option<Result<(AppendResult<TypeConfig>, bool), Error>> {
         loop {
             if let Some(place) = self.due() {
                 return self.take_through(place);
@@ -350,8 +337,8 @@ where
                     None => self.input_ended = true,
                 },
                 () = self.link.room_for(unsent.unwrap_or_default()), if unsent.is_some() => {
-                    if let Some(Unsent { request, made, .. }) = self.unsent.take() {
-                        sent = self.send(request, made);
+                    if let Some(Unsent { request, .. }) = self.unsent.take() {
+                        sent = self.send(request);
                     }
                 }
                 () = sleep_until(held_until), if held_until.is_some() => sent = self.tell(),
@@ -368,11 +355,10 @@ where
     /// Sends a request, or lets it wait for one that says more.
     fn take(&mut self, request: AppendEntriesRequest<TypeConfig>) -> Result<(), LinkError> {
         let news_only = request.entries.is_empty() && self.way.lane == Lane::Append;
-        let made = Instant::now();
         if !news_only {
-            return self.send(request, made);
+            return self.send(request);
         }
-        let parking = &self.way.links.parking;
+        let (made, parking) = (Instant::now(), &self.way.links.parking);
         let is_awake = parking.is_awake(self.way.route.shard);
         let until = if is_awake { made + COMMIT_NEWS } else { parking.next_round(made, PARKED_NEWS_ROUNDS) };
         self.held_until = if self.held.is_empty() { until } else { until.min(self.held_until) };
@@ -380,40 +366,38 @@ where
         Ok(())
     }
 
-    /// When the held news must be sent. It waits no longer than in an awake shard if an answer waits for it ([`Self::due`]), or
-    /// if it takes the room of entries.
+    /// When the held news must be sent. It waits no longer than in an awake shard if it takes the room of entries.
     fn news_due(&self) -> Option<Instant> {
         let (_, made) = self.held.front()?;
-        let is_in_the_way = self.in_flight.front().is_some_and(|request| request.answer.is_some())
-            || self.held.len() >= limits::APPENDS_IN_FLIGHT / 2;
+        let is_in_the_way = self.held.len() >= limits::APPENDS_IN_FLIGHT / 2;
         Some(if is_in_the_way { self.held_until.min(*made + COMMIT_NEWS) } else { self.held_until })
     }
 
     /// Sends the newest of what was held, if there is any, for all of it.
     fn tell(&mut self) -> Result<(), LinkError> {
         match self.held.pop_back() {
-            Some((newest, made)) => self.send(newest, made),
+            Some((newest, _)) => self.send(newest),
             None => Ok(()),
         }
     }
 
     /// Sends it, with what was held, or keeps it until there is room.
-    fn send(&mut self, request: AppendEntriesRequest<TypeConfig>, made: Instant) -> Result<(), LinkError> {
+    fn send(&mut self, request: AppendEntriesRequest<TypeConfig>) -> Result<(), LinkError> {
         let encoded = codec::encode_append(self.way.route.shard, &request);
         let (prev, last, cut, bytes) = (encoded.prev, encoded.last, encoded.cut, encoded.bytes);
         let message = Message::Append(encoded.message);
         let Some(id) = self.link.send(self.way.route, message, bytes, &self.sender)? else {
-            self.unsent = Some(Unsent { request, last, made, bytes });
+            self.unsent = Some(Unsent { request, bytes });
             return Ok(());
         };
         self.in_flight_bytes += bytes;
         let sent = Instant::now();
-        for (held, made) in self.held.drain(..) {
+        for (held, _) in self.held.drain(..) {
             let prev = held.prev_log_id;
-            let rider = InFlight { id, prev, last: prev, cut: false, rides: true, bytes: 0, made, sent, answer: None };
+            let rider = InFlight { id, prev, last: prev, cut: false, rides: true, bytes: 0, sent, answer: None };
             self.in_flight.push_back(rider);
         }
-        let request = InFlight { id, prev, last, cut, rides: false, bytes, made, sent, answer: None };
+        let request = InFlight { id, prev, last, cut, rides: false, bytes, sent, answer: None };
         self.in_flight.push_back(request);
         Ok(())
     }
@@ -428,29 +412,13 @@ where
     }
 
     /// Which answer to hand on next; those before it say nothing that it does not say.
-    ///
-    /// openraft takes an answer for every request as far as its last entry, news that ends there included, and counts
-    /// the lease from when the newest of them was made (`InflightAppendQueue::drain_acked`). So a success waits until
-    /// the follower has answered those that were made more than [`LEASE_SLACK`] after what it answers was made.
     fn due(&self) -> Option<usize> {
         let whole = self.in_flight.iter().take_while(|request| request.answer.as_ref().is_some_and(is_whole)).count();
-        let honest = |place: &usize| {
-            let Some(InFlight { last, made: from, .. }) = self.in_flight.get(*place) else { return false };
-            let under_way = self.in_flight.iter().skip(whole).map(|request| (request.last, request.made));
-            let held = self.held.iter().map(|(news, made)| (news.prev_log_id, *made));
-            let unsent = self.unsent.iter().map(|unsent| (unsent.last, unsent.made));
-            under_way
-                .chain(held)
-                .chain(unsent)
-                .take_while(|(covered, _)| covered <= last)
-                .all(|(_, made)| made <= *from + LEASE_SLACK)
-        };
-        let place = (0..whole).rev().find(honest);
-        place.or_else(|| self.in_flight.get(whole)?.answer.as_ref().map(|_| whole))
+        whole.checked_sub(1).or_else(|| self.in_flight.get(whole)?.answer.as_ref().map(|_| whole))
     }
 
     /// Takes the requests through the one at `place` away, and hands its answer on.
-    fn take_through(&mut self, place: usize) -> Option<Result<(StreamAppendResult<TypeConfig>, bool), Error>> {
+    fn take_through(&mut self, place: usize) -> Option<Result<(AppendResult<TypeConfig>, bool), Error>> {
         let front = self.in_flight.drain(..=place).next_back()?;
         let answer = match front.answer? {
             Ok(Message::AppendResponse(response)) => {

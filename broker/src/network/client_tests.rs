@@ -27,7 +27,7 @@ use crate::{
 const LINE_BYTES: usize = 1 << 20;
 
 type Requests = mpsc::UnboundedSender<AppendEntriesRequest<TypeConfig>>;
-type Answers<'s> = std::pin::Pin<Box<dyn Stream<Item = Result<StreamAppendResult<TypeConfig>, Error>> + 's>>;
+type Answers<'s> = std::pin::Pin<Box<dyn Stream<Item = Result<AppendResult<TypeConfig>, Error>> + 's>>;
 
 fn id(index: u64) -> RaftLogId {
     wire::log_id(3, index)
@@ -89,9 +89,6 @@ impl Peer {
     }
 }
 
-/// So long after a request was made that its answer says too little of what is made then.
-const LATER: Duration = Duration::from_millis(LEASE_SLACK.as_millis() as u64 + 1);
-
 fn answer(link: &Link, id: u64, result: R) {
     let message = Message::AppendResponse(AppendResponse { result: Some(result), partial_none: false });
     link.received(PeerFrame { id, message: Some(message), ..PeerFrame::default() }, &Clocks::default());
@@ -106,11 +103,10 @@ async fn turn(answers: &mut Answers<'_>) -> Vec<Option<u64>> {
     matched
 }
 
-/// Entry 6 goes out; the news behind it is made too late for its answer.
-async fn entry_and_late_news(requests: &Requests, answers: &mut Answers<'_>) {
+/// An entry, and news of its commit behind it.
+async fn entry_and_news(requests: &Requests, answers: &mut Answers<'_>) {
     requests.send(request(5, 6, 5)).unwrap();
     turn(answers).await;
-    advance(LATER).await;
     requests.send(request(6, 6, 6)).unwrap();
     turn(answers).await;
 }
@@ -159,10 +155,10 @@ async fn news_comes_alone_when_nothing_carries_it() {
 async fn news_of_a_parked_shard_waits_for_the_round() {
     let (peer, mut frames) = Peer::of_parked_shard();
     let (requests, mut answers) = peer.session();
-    advance(LATER).await;
+    advance(COMMIT_NEWS * 2).await;
     requests.send(request(6, 6, 6)).unwrap();
     turn(&mut answers).await;
-    advance(crate::base::raft::HEARTBEAT * PARKED_NEWS_ROUNDS - LATER - COMMIT_NEWS).await;
+    advance(crate::base::raft::HEARTBEAT * PARKED_NEWS_ROUNDS - COMMIT_NEWS * 2 - COMMIT_NEWS).await;
     turn(&mut answers).await;
     assert_eq!(Peer::heard(&mut frames).await, []);
     advance(COMMIT_NEWS).await;
@@ -175,10 +171,7 @@ async fn news_of_a_parked_shard_waits_for_the_round() {
 async fn news_of_a_parked_shard_holds_up_no_answer_and_no_entry() {
     let (peer, mut frames) = Peer::of_parked_shard();
     let (requests, mut answers) = peer.session();
-    entry_and_late_news(&requests, &mut answers).await;
-    answer(&peer.link, Peer::heard(&mut frames).await[0].0, R::Success(true));
-    advance(COMMIT_NEWS).await;
-    assert_eq!(turn(&mut answers).await, []);
+    entry_and_news(&requests, &mut answers).await;
     answer(&peer.link, Peer::heard(&mut frames).await[0].0, R::Success(true));
     assert_eq!(turn(&mut answers).await, [Some(6)]);
 
@@ -201,7 +194,6 @@ async fn news_of_one_commit_does_not_hold_up_the_next() {
     let entries = Peer::heard(&mut frames).await;
     answer(&peer.link, entries[0].0, R::Success(true));
     assert_eq!(turn(&mut answers).await, [Some(6)]);
-    advance(LEASE_SLACK).await;
     requests.send(request(7, 7, 6)).unwrap();
     assert_eq!(turn(&mut answers).await, []);
     answer(&peer.link, entries[1].0, R::Success(true));
@@ -215,54 +207,25 @@ async fn news_of_one_commit_does_not_hold_up_the_next() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_answer_waits_for_news_that_openraft_would_take_it_for() {
+async fn a_refusal_of_news_ends_the_stream() {
     let (peer, mut frames) = Peer::new(Lane::Append);
     let (requests, mut answers) = peer.session();
-    requests.send(request(4, 5, 4)).unwrap();
-    requests.send(request(5, 6, 4)).unwrap();
-    turn(&mut answers).await;
-    advance(LATER).await;
-    requests.send(request(6, 6, 6)).unwrap();
-    turn(&mut answers).await;
-    let entries = Peer::heard(&mut frames).await;
-    for (id, ..) in &entries {
-        answer(&peer.link, *id, R::Success(true));
-    }
-    assert_eq!(turn(&mut answers).await, [Some(5)], "the news behind 6 was made long after 6 was");
-    advance(COMMIT_NEWS).await;
-    assert_eq!(turn(&mut answers).await, []);
-    let news = Peer::heard(&mut frames).await;
-    assert_eq!((news.len(), news[0].1, news[0].2), (1, 0, Some(6)));
-    // Entries behind the news, answered before it is, change nothing.
-    requests.send(request(6, 7, 6)).unwrap();
-    assert_eq!(turn(&mut answers).await, []);
-    let behind = Peer::heard(&mut frames).await;
-    answer(&peer.link, behind[0].0, R::Success(true));
-    assert_eq!(turn(&mut answers).await, []);
-    answer(&peer.link, news[0].0, R::Success(true));
-    assert_eq!(turn(&mut answers).await, [Some(7)]);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_refusal_of_news_stands_for_the_answer_that_waited_for_it() {
-    let (peer, mut frames) = Peer::new(Lane::Append);
-    let (requests, mut answers) = peer.session();
-    entry_and_late_news(&requests, &mut answers).await;
+    entry_and_news(&requests, &mut answers).await;
     answer(&peer.link, Peer::heard(&mut frames).await[0].0, R::Success(true));
     advance(COMMIT_NEWS).await;
-    assert_eq!(turn(&mut answers).await, []);
+    assert_eq!(turn(&mut answers).await, [Some(6)]);
     let higher = Vote::new(4, replica(3));
     answer(&peer.link, Peer::heard(&mut frames).await[0].0, R::HigherVote(wire::vote_to_proto(&higher)));
     let Poll::Ready(Some(Ok(Err(refused)))) = futures_util::poll!(answers.next()) else { panic!("it is handed on") };
-    assert!(matches!(refused, openraft::raft::StreamAppendError::HigherVote(vote) if vote == higher));
+    assert!(matches!(refused, openraft::raft::AppendError::HigherVote(vote) if vote == higher));
     assert!(matches!(futures_util::poll!(answers.next()), Poll::Ready(None)));
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_answer_that_waits_does_not_run_out_of_patience_and_what_it_waits_for_does() {
+async fn the_timeout_counts_from_the_oldest_unanswered_request() {
     let (peer, mut frames) = Peer::new(Lane::Append);
     let (requests, mut answers) = peer.session();
-    entry_and_late_news(&requests, &mut answers).await;
+    entry_and_news(&requests, &mut answers).await;
     answer(&peer.link, Peer::heard(&mut frames).await[0].0, R::Success(true));
     turn(&mut answers).await;
     advance(COMMIT_NEWS).await;

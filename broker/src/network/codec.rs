@@ -1,8 +1,8 @@
 //! Converts Raft messages to and from protobuf. Incomplete messages and wrong checksums are rejected.
 
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, StreamAppendError, StreamAppendResult, TransferLeaderError,
-    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, TransferLeaderError, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use stentor_proto::{
     ids::{ReplicaId, ShardId},
@@ -83,16 +83,15 @@ pub(crate) fn decode_append(shard: ShardId, message: internal::AppendRequest) ->
     Ok(Request { vote, prev_log_id, entries: entries?, leader_commit })
 }
 
-pub(crate) fn encode_append_response(response: &AppendEntriesResponse<TypeConfig>) -> internal::AppendResponse {
+/// A follower takes all entries of a request or none. A conflict's hint is not sent.
+pub(crate) fn encode_append_response(response: &AppendResult<TypeConfig>) -> internal::AppendResponse {
     use append_response::Result as R;
-    let (result, partial_none) = match response {
-        AppendEntriesResponse::Success => (Some(R::Success(true)), false),
-        AppendEntriesResponse::PartialSuccess(Some(id)) => (Some(R::Partial(wire::log_id_to_proto(id))), false),
-        AppendEntriesResponse::PartialSuccess(None) => (None, true),
-        AppendEntriesResponse::Conflict => (Some(R::Conflict(true)), false),
-        AppendEntriesResponse::HigherVote(vote) => (Some(R::HigherVote(wire::vote_to_proto(vote))), false),
+    let result = match response {
+        Ok(_) => R::Success(true),
+        Err(AppendError::Conflict { log_id: _, hint: _ }) => R::Conflict(true),
+        Err(AppendError::HigherVote(vote)) => R::HigherVote(wire::vote_to_proto(vote)),
     };
-    internal::AppendResponse { result, partial_none }
+    internal::AppendResponse { result: Some(result), partial_none: false }
 }
 
 /// What an answer means for the request that carried (`prev`, `last`].
@@ -100,15 +99,15 @@ pub(crate) fn decode_append_response(
     message: &internal::AppendResponse,
     prev: Option<RaftLogId>,
     last: Option<RaftLogId>,
-) -> Result<StreamAppendResult<TypeConfig>, BadMessage> {
+) -> Result<AppendResult<TypeConfig>, BadMessage> {
     use append_response::Result as R;
     match &message.result {
         Some(R::Success(_)) => Ok(Ok(last)),
         Some(R::Partial(id)) => Ok(Ok(Some(wire::log_id_from_proto(id)))),
-        Some(R::Conflict(_)) => {
-            prev.map(|prev| Err(StreamAppendError::Conflict(prev))).ok_or(BadMessage::Missing("place of the conflict"))
-        }
-        Some(R::HigherVote(vote)) => Ok(Err(StreamAppendError::HigherVote(wire::vote_from_proto(vote)))),
+        Some(R::Conflict(_)) => prev
+            .map(|log_id| Err(AppendError::Conflict { log_id, hint: None }))
+            .ok_or(BadMessage::Missing("place of the conflict")),
+        Some(R::HigherVote(vote)) => Ok(Err(AppendError::HigherVote(wire::vote_from_proto(vote)))),
         None if message.partial_none => Ok(Ok(None)),
         None => Err(BadMessage::Missing("result")),
     }
@@ -118,14 +117,17 @@ pub(crate) fn encode_vote(request: &VoteRequest<TypeConfig>) -> internal::VoteRe
     internal::VoteRequest {
         vote: Some(wire::vote_to_proto(&request.vote)),
         last: request.last_log_id.as_ref().map(wire::log_id_to_proto),
-        leadership_transfer: request.leadership_transfer,
+        leadership_transfer: request.leadership_transfer_from.is_some(),
     }
 }
 
-pub(crate) fn decode_vote(message: &internal::VoteRequest) -> Result<VoteRequest<TypeConfig>, BadMessage> {
+/// `own` is the receiver's vote. A transfer comes from the leader of the term before the candidate's, and overrides only that
+/// leader's lease.
+pub(crate) fn decode_vote(message: &internal::VoteRequest, own: Vote) -> Result<VoteRequest<TypeConfig>, BadMessage> {
     let vote = message.vote.as_ref().map(wire::vote_from_proto).ok_or(BadMessage::Missing("vote"))?;
     let mut request = VoteRequest::new(vote, message.last.as_ref().map(wire::log_id_from_proto));
-    request.leadership_transfer = message.leadership_transfer;
+    let follows_that_leader = own.leader_id.term.checked_add(1) == Some(vote.leader_id.term);
+    request.leadership_transfer_from = (message.leadership_transfer && follows_that_leader).then_some(own);
     Ok(request)
 }
 

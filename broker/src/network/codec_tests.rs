@@ -43,8 +43,9 @@ proptest! {
     fn votes_round_trip(term: u64, broker: u32, committed: bool, granted: bool, transfer: bool, last: Option<u64>) {
         let vote = Vote { committed, ..Vote::new(term, replica(broker)) };
         let mut request = VoteRequest::new(vote, last.map(|index| wire::log_id(1, index)));
-        request.leadership_transfer = transfer;
-        prop_assert_eq!(decode_vote(&encode_vote(&request)).unwrap(), request);
+        let leader = Vote::new_committed(term.saturating_sub(1), replica(1));
+        request.leadership_transfer_from = (transfer && term > 0).then_some(leader);
+        prop_assert_eq!(decode_vote(&encode_vote(&request), leader).unwrap(), request);
         let response = VoteResponse::new(vote, last.map(|index| wire::log_id(1, index)), granted);
         prop_assert_eq!(decode_vote_response(&encode_vote_response(&response)).unwrap(), response);
     }
@@ -77,19 +78,24 @@ fn a_damaged_entry_and_an_entry_of_another_shard_are_refused() {
 fn answers_round_trip() {
     let (prev, last) = (Some(wire::log_id(1, 1)), Some(wire::log_id(1, 3)));
     let vote = Vote::new(9, replica(2));
-    for (response, expected) in [
-        (AppendEntriesResponse::Success, Ok(last)),
-        (AppendEntriesResponse::PartialSuccess(prev), Ok(prev)),
-        (AppendEntriesResponse::PartialSuccess(None), Ok(None)),
-        (AppendEntriesResponse::Conflict, Err(StreamAppendError::Conflict(wire::log_id(1, 1)))),
-        (AppendEntriesResponse::HigherVote(vote), Err(StreamAppendError::HigherVote(vote))),
-    ] {
-        let message = encode_append_response(&response);
-        assert_eq!(decode_append_response(&message, prev, last), Ok(expected));
+    let conflict = Err(AppendError::Conflict { log_id: wire::log_id(1, 1), hint: None });
+    for response in [Ok(last), conflict.clone(), Err(AppendError::HigherVote(vote))] {
+        assert_eq!(decode_append_response(&encode_append_response(&response), prev, last), Ok(response));
     }
-    let conflict = encode_append_response(&AppendEntriesResponse::Conflict);
+    let conflict = encode_append_response(&conflict);
     assert!(decode_append_response(&conflict, None, last).is_err(), "a conflict before the first entry is a lie");
     assert!(decode_append_response(&internal::AppendResponse::default(), prev, last).is_err());
+}
+
+#[test]
+fn a_delayed_transfer_does_not_override_the_lease_of_a_later_leader() {
+    let mut request = VoteRequest::new(Vote::new(5, replica(2)), None);
+    request.leadership_transfer_from = Some(Vote::new_committed(4, replica(1)));
+    let overrides = |term| {
+        let decoded = decode_vote(&encode_vote(&request), Vote::new_committed(term, replica(1))).unwrap();
+        decoded.leadership_transfer_from.is_some()
+    };
+    assert_eq!([3, 4, 5, u64::MAX].map(overrides), [false, true, false, false]);
 }
 
 #[test]

@@ -5,13 +5,12 @@
 //!
 //! - Storage contract: `openrafts_suite_passes_on_a_disk`, `openrafts_suite_passes_on_the_twin` (`raft-store/tests/`).
 //! - No leader restore: `a_restarted_leader_does_not_resume_its_term`.
-//! - Pre-vote: `ticks_start_a_pre_vote_only_while_elections_are_allowed`, `a_pre_vote_needs_the_peers_answer` (`network/`).
+//! - Pre-vote: `only_the_election_timer_starts_a_pre_vote`, `a_pre_vote_needs_the_peers_answer` (`network/`).
 //! - A follower's lease: `a_follower_refuses_votes_for_one_lease`, `a_restart_forgets_the_granted_lease`,
 //!   `a_restarted_broker_answers_no_vote_for_one_lease` (`broker/tests/rejoin/`).
 //! - Checkpoints and purges: `checkpoints_and_purges_happen_only_on_request`.
 //! - Reads: `reads_need_a_recent_or_a_new_quorum`, `a_read_waits_for_the_first_entry_of_the_term`.
-//! - A leader's lease: `a_lease_counts_from_the_newest_covered_request`,
-//!   `an_answer_waits_for_news_that_openraft_would_take_it_for` (`network/`).
+//! - A leader's lease: `a_lease_counts_from_the_request_that_was_answered`.
 //! - One initialization: `a_replica_with_a_log_refuses_initialization`.
 //! - An empty disk is another voter: `a_wiped_broker_comes_back_empty_and_votes` (`broker/tests/rejoin/`).
 //! - Heartbeats: `a_leader_without_ticks_sends_heartbeats_only_on_request`.
@@ -34,17 +33,17 @@ type Queued = Result<(), Fatal<TypeConfig>>;
 pub(crate) struct Control<'a>(pub(super) &'a Raft);
 
 impl Control<'_> {
-    /// Only for `Idle`, which tracks the setting.
-    pub(super) fn set_ticks(self, on: bool) {
-        self.0.runtime_config().tick(on);
+    /// Turns a leader's heartbeat timer and a follower's election timer on or off. Only for `Idle`, which tracks both.
+    pub(super) fn set_timers(self, heartbeats: bool, elections: bool) {
+        self.0.runtime_config().tick(heartbeats);
+        self.0.runtime_config().elect(elections);
     }
 
-    /// Whether ticks may start an election.
-    pub(crate) fn allow_elections(self, allowed: bool) {
-        self.0.runtime_config().elect(allowed);
+    pub(super) fn has_election_timer(self) -> bool {
+        self.0.runtime_config().is_elect_enabled()
     }
 
-    /// Begins with a pre-vote, and ignores [`Self::allow_elections`].
+    /// Begins with a pre-vote, also while the election timer is off.
     pub(crate) async fn start_election(self) -> Queued {
         self.0.trigger().elect(true).await
     }

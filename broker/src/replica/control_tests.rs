@@ -13,7 +13,7 @@ use openraft::{
     errors::{InitializeError, RPCError, RaftError, ReplicationClosed, StreamingError, Unreachable},
     network::RPCOption,
     raft::{
-        AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, VoteRequest, VoteResponse,
+        AppendEntriesRequest, AppendResult, SnapshotResponse, VoteRequest, VoteResponse,
         linearizable_read::LinearizerOption,
     },
 };
@@ -32,7 +32,7 @@ use super::{super::follower, Control};
 use crate::base::raft::{LEASE, READ_LEASE, Raft, config};
 
 type Rpc<T> = Result<T, RPCError<TypeConfig>>;
-type Answers<'s> = BoxStream<'s, Rpc<StreamAppendResult<TypeConfig>>>;
+type Answers<'s> = BoxStream<'s, Rpc<AppendResult<TypeConfig>>>;
 
 /// Long enough for all work that waits for no timeout.
 const MOMENT: Duration = Duration::from_millis(20);
@@ -80,7 +80,7 @@ impl Peer {
         if rpc.entries.is_empty() { script.empty_delay } else { script.entry_delay * self.broker }
     }
 
-    async fn acknowledge(self, rpc: AppendEntriesRequest<TypeConfig>) -> Rpc<StreamAppendResult<TypeConfig>> {
+    async fn acknowledge(self, rpc: AppendEntriesRequest<TypeConfig>) -> Rpc<AppendResult<TypeConfig>> {
         sleep(self.receive(&rpc)).await;
         Ok(Ok(rpc.entries.last().map(|entry| entry.log_id).or(rpc.prev_log_id)))
     }
@@ -93,9 +93,8 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
         _: RPCOption,
-    ) -> Rpc<AppendEntriesResponse<TypeConfig>> {
-        sleep(self.receive(&rpc)).await;
-        Ok(AppendEntriesResponse::Success)
+    ) -> Rpc<AppendResult<TypeConfig>> {
+        self.clone().acknowledge(rpc).await
     }
 
     /// Pipelined, like the broker's client.
@@ -150,7 +149,7 @@ impl Replica {
         let peers = Arc::new(Mutex::new(Script::default()));
         let config = config(ShardId(1), false).unwrap();
         let raft = Raft::new(id(1), config, Network(peers.clone()), shard.log, shard.machine).await.unwrap();
-        Control(&raft).set_ticks(false);
+        Control(&raft).set_timers(false, false);
         Self { raft, peers, disk, store }
     }
 
@@ -167,7 +166,7 @@ impl Replica {
         let replica = Self::leader().await;
         let (vote, last) = (Vote::new_committed(2, id(2)), Some(log_id(1, 1)));
         let heartbeat = AppendEntriesRequest { vote, prev_log_id: last, entries: Vec::new(), leader_commit: last };
-        assert!(matches!(replica.raft.append_entries(heartbeat).await, Ok(AppendEntriesResponse::Success)));
+        assert!(matches!(replica.raft.append_entries(heartbeat).await, Ok(Ok(_))));
         replica
     }
 
@@ -240,12 +239,11 @@ async fn a_restart_forgets_the_granted_lease() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn ticks_start_a_pre_vote_only_while_elections_are_allowed() {
+async fn only_the_election_timer_starts_a_pre_vote() {
     let replica = Replica::follower().await;
-    for (ticks, allowed) in [(false, true), (true, false), (true, true)] {
-        replica.control().allow_elections(allowed);
-        replica.control().set_ticks(ticks);
-        assert_eq!(replica.has_sent_pre_vote_after(LEASE * 5).await, ticks && allowed, "{ticks}, {allowed}");
+    for (heartbeats, elections) in [(false, false), (true, false), (false, true)] {
+        replica.control().set_timers(heartbeats, elections);
+        assert_eq!(replica.has_sent_pre_vote_after(LEASE * 5).await, elections, "{heartbeats}, {elections}");
     }
     assert_eq!(replica.settle().await.current_term, 2);
 }
@@ -253,11 +251,10 @@ async fn ticks_start_a_pre_vote_only_while_elections_are_allowed() {
 #[tokio::test(start_paused = true)]
 async fn an_election_timeout_begins_after_the_lease() {
     let replica = Replica::follower().await;
-    replica.control().allow_elections(true);
-    replica.control().set_ticks(true);
+    replica.control().set_timers(true, true);
     assert!(!replica.has_sent_pre_vote_after(LEASE + Duration::from_millis(700) - MOMENT).await);
-    // The longest timeout is 300 ms longer, and ticks are 100 ms apart.
-    assert!(replica.has_sent_pre_vote_after(Duration::from_millis(400) + MOMENT * 2).await);
+    // The longest timeout is 300 ms longer.
+    assert!(replica.has_sent_pre_vote_after(Duration::from_millis(300) + MOMENT * 2).await);
 }
 
 #[tokio::test(start_paused = true)]
@@ -286,7 +283,7 @@ async fn a_leader_without_ticks_sends_heartbeats_only_on_request() {
 #[tokio::test(start_paused = true)]
 async fn checkpoints_and_purges_happen_only_on_request() {
     let replica = Replica::leader().await;
-    replica.control().set_ticks(true);
+    replica.control().set_timers(true, false);
     let stored = async || {
         sleep(LEASE * 5).await;
         let metrics = replica.settle().await;
@@ -329,17 +326,17 @@ async fn a_read_waits_for_the_first_entry_of_the_term() {
 }
 
 /// Broker 2 acknowledges an entry after 200 ms, which causes commit notices that nobody answers. Broker 3 acknowledges the
-/// entry after 300 ms, and openraft takes that as an answer to the notice too.
+/// entry after 300 ms, and openraft must not take that as an answer to the notice too.
 #[tokio::test(start_paused = true)]
-async fn a_lease_counts_from_the_newest_covered_request() {
+async fn a_lease_counts_from_the_request_that_was_answered() {
     let replica = Replica::leader().await;
     let entry_delay = Duration::from_millis(100);
     *replica.peers.lock() = Script { entry_delay, empty_delay: NEVER, ..Script::default() };
+    let proposed = Instant::now();
     replica.raft.write_blank().await.unwrap();
-    let committed = Instant::now();
     sleep(entry_delay * 2).await;
     let age = replica.settle().await.last_quorum_acked.unwrap().elapsed();
-    assert!(age.abs_diff(committed.elapsed()) < MOMENT, "{age:?}");
+    assert!(age.abs_diff(proposed.elapsed()) < MOMENT, "{age:?}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -351,7 +348,7 @@ async fn a_slow_fsync_delays_only_the_responses_that_depend_on_it() {
         let vote = Vote::new_committed(term, id(2));
         let request = AppendEntriesRequest { vote, prev_log_id: Some(previous), entries, leader_commit: None };
         let response = follower::append(&replica.raft, request, || is_stalled);
-        matches!(timeout(LEASE / 5, response).await, Ok(Ok(AppendEntriesResponse::Success)))
+        matches!(timeout(LEASE / 5, response).await, Ok(Ok(Ok(_))))
     };
     assert!(!succeeds(2, synced, vec![RaftEntry::new_blank(unsynced)], false).await, "an entry");
     assert!(succeeds(2, synced, Vec::new(), false).await);

@@ -6,7 +6,7 @@ use std::{pin::pin, time::Duration};
 use openraft::{
     Instant as _,
     errors::RaftError,
-    raft::{AppendEntriesRequest, AppendEntriesResponse},
+    raft::{AppendEntriesRequest, AppendResult},
 };
 use stentor_raft_store::types::{TypeConfig, Vote};
 use tokio::{
@@ -24,7 +24,7 @@ pub(crate) async fn append(
     raft: &Raft,
     request: AppendEntriesRequest<TypeConfig>,
     is_disk_stalled: impl FnOnce() -> bool,
-) -> Result<AppendEntriesResponse<TypeConfig>, RaftError<TypeConfig>> {
+) -> Result<AppendResult<TypeConfig>, RaftError<TypeConfig>> {
     let (vote, previous, has_entries) = (request.vote, request.prev_log_id, !request.entries.is_empty());
     let mut response = pin!(raft.append_entries(request));
     if has_entries {
@@ -36,7 +36,7 @@ pub(crate) async fn append(
     }
     let is_synced = raft.watch_log_progress().get().is_some_and(|it| it.vote == vote && it.last_log_id >= previous);
     if is_synced && !is_disk_stalled() && has_renewed_lease(raft, vote, arrived).await {
-        return Ok(AppendEntriesResponse::Success);
+        return Ok(Ok(previous));
     }
     response.await
 }

@@ -35,7 +35,10 @@ pub(crate) struct Idle {
 }
 
 struct State {
+    /// Whether openraft's timers run.
     ticks: bool,
+    /// Whether the election timer is one of them.
+    may_stand: bool,
     /// [`Idle::wake`] was called since [`Idle::take_disturbed`].
     disturbed: bool,
     /// When it last left the parked state.
@@ -45,7 +48,8 @@ struct State {
 impl Idle {
     /// A replica that is awake and ticks, as a new Raft does.
     pub(super) fn new(shard: ShardId, raft: Raft, parking: Arc<Parking>) -> Self {
-        let state = Mutex::new(State { ticks: true, disturbed: false, woke: None });
+        let may_stand = Control(&raft).has_election_timer();
+        let state = Mutex::new(State { ticks: true, may_stand, disturbed: false, woke: None });
         Self { shard, raft, parking, parked: AtomicBool::new(false), state, used_ms: AtomicU64::new(0) }
     }
 
@@ -107,8 +111,15 @@ impl Idle {
 
     fn set_ticks(&self, state: &mut State, on: bool) {
         if std::mem::replace(&mut state.ticks, on) != on {
-            Control(&self.raft).set_ticks(on);
+            Control(&self.raft).set_timers(on, on && state.may_stand);
         }
+    }
+
+    /// Whether the replica stands for election by itself while it ticks.
+    pub(crate) fn allow_elections(&self, allowed: bool) {
+        let mut state = self.state.lock();
+        state.may_stand = allowed;
+        Control(&self.raft).set_timers(state.ticks, state.ticks && allowed);
     }
 
     /// Notes that the replica proposes, or has accepted an append of its leader.

@@ -11,7 +11,7 @@ use openraft::{
     EntryPayload,
     async_runtime::WatchReceiver,
     errors::RaftError,
-    raft::{AppendEntriesRequest, AppendEntriesResponse, VoteResponse},
+    raft::{AppendEntriesRequest, AppendError, VoteResponse},
 };
 use stentor_engine::{health::faults::STALLED_DISK_MS, limits, parking::PARKS_AT_ONCE};
 use stentor_proto::{
@@ -311,6 +311,7 @@ fn error(reason: &str, message: impl Into<String>) -> Message {
 
 fn dispatch(node: &Arc<Node>, hosted: Arc<HostedShard>, message: Message) -> Result<Work, Message> {
     let bad = |e: codec::BadMessage| error("MALFORMED", e.to_string());
+    let own_vote = || hosted.raft.metrics().borrow_watched().vote;
     let silent = hosted.voted_before && node.within_first_lease();
     let promised = |message: &Message| {
         matches!(message, Message::Vote(_) | Message::PreVote(_) | Message::Transfer(_))
@@ -344,7 +345,7 @@ fn dispatch(node: &Arc<Node>, hosted: Arc<HostedShard>, message: Message) -> Res
             return Err(error("BEHIND", "this replica came back, and lacks what it once acknowledged"));
         }
         Message::Vote(request) => {
-            let request = codec::decode_vote(&request).map_err(bad)?;
+            let request = codec::decode_vote(&request, own_vote()).map_err(bad)?;
             let (links, shard) = (node.links.clone(), hosted.shard);
             Box::pin(async move {
                 let voted = hosted.raft.vote(request).await;
@@ -356,7 +357,7 @@ fn dispatch(node: &Arc<Node>, hosted: Arc<HostedShard>, message: Message) -> Res
             })
         }
         Message::PreVote(request) => {
-            let request = codec::decode_vote(&request).map_err(bad)?;
+            let request = codec::decode_vote(&request, own_vote()).map_err(bad)?;
             if node.links.pre_votes.outranks(hosted.shard, crate::network::pre_votes::rank(&request)) {
                 return Err(error("OUTRANKED", "this replica stands for election itself"));
             }
@@ -384,7 +385,7 @@ async fn append(node: Arc<Node>, hosted: Arc<HostedShard>, request: AppendEntrie
     let is_disk_stalled = || node.uplinks.own(|own| own.disk_stall_ms) >= STALLED_DISK_MS;
     match follower::append(&hosted.raft, request, is_disk_stalled).await {
         Ok(response) => {
-            if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
+            if !matches!(response, Err(AppendError::HigherVote(_))) {
                 hosted.idle.note_use();
             }
             Message::AppendResponse(codec::encode_append_response(&response))

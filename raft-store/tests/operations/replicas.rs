@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, ops::Range, path::Path, sync::Arc};
 
 use openraft::{
-    EmptyNode, EntryPayload, RaftSnapshotBuilder,
+    EntryPayload, RaftSnapshotBuilder,
     storage::{RaftLogStorage, RaftStateMachine},
 };
 use parking_lot::Mutex;
@@ -19,7 +19,7 @@ use stentor_engine::{
 use stentor_proto::{
     Bytes,
     bundle::Builder,
-    ids::{ReplicaId, Seq, ShardId, StampMs},
+    ids::{Seq, ShardId, StampMs},
     internal::{Command, command::Op},
     record,
 };
@@ -230,7 +230,11 @@ impl Replicas {
         self.told.0.lock().last_key_value().map(|(_, applied)| applied.outcomes.clone()).unwrap_or_default()
     }
 
-    async fn append(&mut self, payload: EntryPayload<BundleBytes, ReplicaId, EmptyNode>, then: Then) {
+    async fn append(
+        &mut self,
+        payload: EntryPayload<BundleBytes, stentor_raft_store::types::RaftMembership>,
+        then: Then,
+    ) {
         self.log.push(RaftLogEntry { log_id: log_id(1, self.log.len() as u64), payload });
         for one in [&mut self.checkpoints, &mut self.plain, &mut self.restarts] {
             one.follow(&self.log).await;

@@ -176,7 +176,7 @@ pub const CONVERSATIONS: u64 = 16;
 pub const SENDS: u64 = 4;
 
 /// What stands at an index: first a membership, then a conversation each, then numbered sends round and round.
-pub fn payload_at(shard: ShardId, index: u64) -> EntryPayload<BundleBytes, ReplicaId, openraft::EmptyNode> {
+pub fn payload_at(shard: ShardId, index: u64) -> EntryPayload<BundleBytes, stentor_raft_store::types::RaftMembership> {
     match index {
         0 => EntryPayload::Membership(Membership::new_with_defaults(vec![[ReplicaId::from_u64(1)].into()], [])),
         _ => EntryPayload::Normal(BundleBytes::new(bundle_at(shard, index))),

@@ -9,10 +9,7 @@ use std::{
 };
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use openraft::{
-    EntryPayload,
-    raft::{AppendEntriesRequest, AppendEntriesResponse},
-};
+use openraft::{EntryPayload, raft::AppendEntriesRequest};
 use stentor_engine::{command, health::NEWS, rescue, split};
 use stentor_proto::{
     bundle::Builder,
@@ -144,9 +141,8 @@ async fn take_over(node: &Arc<Node>, takeover: Takeover, command: Option<Command
         entries,
     };
     hosted.idle.wake();
-    match hosted.raft.append_entries(append).await.map_err(unavailable)? {
-        AppendEntriesResponse::Success => {}
-        other => return Err(unavailable(format_args!("shard {shard} has refused its rescue: {other}"))),
+    if let Err(refusal) = hosted.raft.append_entries(append).await.map_err(unavailable)? {
+        return Err(unavailable(format_args!("shard {shard} has refused its rescue: {refusal}")));
     }
     tracing::warn!(
         target: NEWS,

@@ -187,7 +187,7 @@ fn shard_status(parking: &Parking, view: &MetaView, hosted: &HostedShard, durabl
     let known = hosted.leadership();
     let placement = view.slots.shard(hosted.shard);
     let voters: Vec<_> = metrics.membership_config.voter_ids().collect();
-    let learners: Vec<_> = metrics.membership_config.membership().learner_ids().collect();
+    let learners: Vec<_> = metrics.membership_config.membership().non_write_voter_ids().collect();
     ShardStatus {
         shard: hosted.shard.0,
         leader: known.leader.map(|leader| name(&leader)).unwrap_or_default(),
