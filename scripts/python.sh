@@ -3,7 +3,7 @@
 # The default, scripts/requirements.txt, serves all lints and tests. Only conflicting versions need another file.
 set -euo pipefail
 requirements=${1:-$(dirname "${BASH_SOURCE[0]}")/requirements.txt}
-venv=${XDG_CACHE_HOME:-$HOME/.cache}/stentor/python/$(cksum <"$requirements" | cut -d ' ' -f 1)
+venv=${XDG_CACHE_HOME:-$HOME/.cache}/stentor/python/$(python3 --version | cat - "$requirements" | cksum | cut -d ' ' -f 1)
 mkdir -p "${venv%/*}"
 exec 9>"$venv.lock"
 flock 9

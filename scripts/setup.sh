@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Makes sure that everything a build needs is there: cargo, a C++ compiler, libclang (for the bindings of RocksDB).
-# `setup.sh test` also looks for what the clients of the tests need: curl, Chromium, iproute2, Java, and Python with its virtual environments.
+# `setup.sh test` also looks for what the clients of the tests need: curl, Chromium, iproute2, and the versions of Java, Maven and Python.
 # `setup.sh browsers` also looks for Firefox, and for WebKitGTK with its driver and a virtual display.
 # coturn is not installed, since its package starts a server: the tests unpack it with coturn.sh.
 # Installs what is missing on Debian and its kin when run as root; otherwise names the packages and fails.
@@ -16,6 +16,11 @@ have_libclang() {
     compgen -G "/usr/lib/llvm-*/lib/$name" >/dev/null || compgen -G "/usr/lib*/$name" >/dev/null && return 0
   done
   return 1
+}
+
+# need NAME COMMAND…: for what Debian has only in an older version.
+need() {
+  "${@:2}" >/dev/null 2>&1 || { echo "setup: the checks need $1 or newer in PATH" >&2 && exit 1; }
 }
 
 if ! command -v cargo >/dev/null; then
@@ -48,13 +53,10 @@ if [ "${1:-}" = test ] || [ "${1:-}" = browsers ]; then
   PATH=$PATH:/usr/sbin:/sbin command -v ip >/dev/null || packages+=(iproute2)
 fi
 if [ "${1:-}" = test ] || [ "${1:-}" = verify ]; then
-  if ! python3 -c 'import sys; sys.exit(sys.version_info < (3, 15))' 2>/dev/null; then
-    echo "setup: the checks need Python 3.15 or newer as python3" >&2
-    exit 1
-  fi
+  need "Python 3.15" python3 -c 'import sys; sys.exit(sys.version_info < (3, 15))'
+  need "a JDK 25" sh -c 'javac --version | grep -qE "^javac (2[5-9]|[3-9][0-9])"'
+  need "Maven 3.10" sh -c 'mvn --version | grep -qE "Apache Maven (3\.[1-9][0-9]|[4-9])"'
   python3 -c 'import ensurepip' 2>/dev/null || packages+=(python3-venv)
-  command -v javac >/dev/null || packages+=(default-jdk-headless)
-  command -v mvn >/dev/null || packages+=(maven)
   command -v shellcheck >/dev/null || packages+=(shellcheck)
 fi
 [ ${#packages[@]} -eq 0 ] && exit 0

@@ -13,7 +13,7 @@ if [ "${1:-}" != clippy ]; then
   step "one feature set" scripts/features.sh
   step "Dockerfile's Rust version" grep -qF "BASE=rust:$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml)-" deploy/image/Dockerfile
   step "ignored tests and features have soak steps" python3 tests/soak/covered.py
-  step "lints of C" cc -std=gnu23 -c -o /dev/null -O1 -Wall -Wextra -Werror chaos/src/cluster/table/shim.c
+  step "lints of C" cc -std=gnu23 -fsyntax-only -O1 -Wall -Wextra -Werror chaos/src/cluster/table/shim.c tests/scale/storage_shim.c
   scripts/lint-scripts.sh || failed=$((failed + 1))
   scripts/phones.sh check || failed=$((failed + 1))
   step dependencies scripts/deny.sh

@@ -25,7 +25,7 @@ install_node() {
 }
 
 prepare() {
-  local stamp node=${XDG_CACHE_HOME:-$HOME/.cache}/stentor/node
+  local stamp node=${XDG_CACHE_HOME:-$HOME/.cache}/stentor/node-26
   has_node || export PATH=$node/bin:$PATH
   has_node || install_node "$node"
   stamp=$(cksum <package-lock.json)

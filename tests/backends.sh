@@ -10,7 +10,7 @@
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/stentor
 here=$PWD/tests/backends projects=$cache/backends/projects
 # scripts/web.sh brings a Node if the system's is too old.
-export PATH=$cache/node/bin:$PATH PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_ROOT_USER_ACTION=ignore
+export PATH=$cache/node-26/bin:$PATH PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_ROOT_USER_ACTION=ignore
 
 # A repository with the tags of a release.
 make_repository() {

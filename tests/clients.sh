@@ -8,8 +8,8 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . scripts/env.sh || exit 1
 
 tools=$CARGO_TARGET_DIR/clients proto=$PWD/proto/proto here=$PWD/tests/clients
-# The system's Node, or else the one that scripts/web.sh brings.
-export PATH=${XDG_CACHE_HOME:-$HOME/.cache}/stentor/node/bin:$PATH
+# scripts/web.sh brings a Node if the system's is too old.
+export PATH=${XDG_CACHE_HOME:-$HOME/.cache}/stentor/node-26/bin:$PATH
 . scripts/steps.sh
 
 install_tools() {

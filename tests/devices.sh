@@ -7,8 +7,8 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . scripts/env.sh
 . scripts/steps.sh
-# The system's Node, or else the one that scripts/web.sh brings.
-export PATH=${XDG_CACHE_HOME:-$HOME/.cache}/stentor/node/bin:$PATH
+# scripts/web.sh brings a Node if the system's is too old.
+export PATH=${XDG_CACHE_HOME:-$HOME/.cache}/stentor/node-26/bin:$PATH
 
 pytest() { PYTHONPATH=tests "$(scripts/python.sh)" -m pytest -q --tb=short -p no:cacheprovider tests/devices "$@"; }
 

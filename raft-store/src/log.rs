@@ -374,7 +374,7 @@ impl RaftLogReader<TypeConfig> for ShardLog {
     where
         RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
-        // In steps: a replica that re-applies its log must not hold all of it.
+        // In steps, so that a long range does not occupy a reading thread.
         let (start, end) = bounds(&range);
         let first = (self.core.clone(), start, Vec::new().into_iter());
         Box::pin(stream::unfold(first, move |(core, mut next, mut ready)| async move {

@@ -20,7 +20,7 @@ RELEASE = "chat"
 NAME = f"{RELEASE}-stentor"
 WITHIN_S = 600
 # scripts/web.sh installs Node here when the system has none that is new enough.
-OWN_NODE = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache"), "stentor/node/bin/node")
+OWN_NODE = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache"), "stentor/node-26/bin/node")
 
 Values = dict[str, Any]
 # A name, and an action that may return a note for the report.

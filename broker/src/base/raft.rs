@@ -22,7 +22,7 @@ const ELECTION_MIN_MS: u64 = 700;
 /// The longest; it is also how long a leader's lease lasts.
 const ELECTION_MAX_MS: u64 = 1_000;
 /// How long a follower keeps its word to a leader. For this long after the start of a process we neither vote nor stand:
-/// openraft forgets whose lease it granted.
+/// the process has forgotten what it promised for parked shards.
 pub(crate) const LEASE: Duration = Duration::from_millis(ELECTION_MAX_MS);
 /// How long a leader rests on a quorum's last word when it answers: a fifth less, for clocks that run at different speeds.
 pub(crate) const READ_LEASE: Duration = Duration::from_millis(ELECTION_MAX_MS - ELECTION_MAX_MS / 5);

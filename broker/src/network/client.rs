@@ -158,11 +158,8 @@ impl RaftNetworkV2<TypeConfig> for Way {
             Lane::Append => APPEND_TIMEOUT,
         };
         Box::pin(async move {
-            let answers: AppendStream<'s> = match self.link(self.lane) {
-                Ok(link) => Box::pin(stream::unfold(Replication::new(self, link, input, patience), Replication::next)),
-                Err(error) => Box::pin(after_first(input, error)),
-            };
-            Ok(answers)
+            let replication = Replication::new(self, self.link(self.lane)?, input, patience);
+            Ok(Box::pin(stream::unfold(replication, Replication::next)) as AppendStream<'s>)
         })
     }
 
@@ -210,19 +207,6 @@ impl RaftNetworkV2<TypeConfig> for Way {
             _ => Err(bad(&BadMessage::Unexpected)),
         }
     }
-}
-
-/// Fails the first request. openraft waits between its attempts when it makes a request, and nowhere else: an error
-/// before that is followed by the next attempt at once, without an end (a leader whose members still have a lost
-/// directory of its own broker).
-fn after_first<S>(input: S, error: Error) -> impl Stream<Item = Result<AppendResult<TypeConfig>, Error>> + Send
-where
-    S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin,
-{
-    stream::unfold((input, Some(error)), |(mut input, error)| async move {
-        input.next().await?;
-        Some((Err(error?), (input, None)))
-    })
 }
 
 /// One request under way.

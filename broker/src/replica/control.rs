@@ -6,7 +6,7 @@
 //! - Storage contract: `openrafts_suite_passes_on_a_disk`, `openrafts_suite_passes_on_the_twin` (`raft-store/tests/`).
 //! - No leader restore: `a_restarted_leader_does_not_resume_its_term`.
 //! - Pre-vote: `only_the_election_timer_starts_a_pre_vote`, `a_pre_vote_needs_the_peers_answer` (`network/`).
-//! - A follower's lease: `a_follower_refuses_votes_for_one_lease`, `a_restart_forgets_the_granted_lease`,
+//! - A follower's lease: `a_follower_refuses_votes_for_one_lease`, `a_restart_renews_the_granted_lease`,
 //!   `a_restarted_broker_answers_no_vote_for_one_lease` (`broker/tests/rejoin/`).
 //! - Checkpoints and purges: `checkpoints_and_purges_happen_only_on_request`.
 //! - Reads: `reads_need_a_recent_or_a_new_quorum`, `a_read_waits_for_the_first_entry_of_the_term`.

@@ -230,12 +230,12 @@ async fn a_follower_refuses_votes_for_one_lease() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_restart_forgets_the_granted_lease() {
-    let start = Instant::now();
+async fn a_restart_renews_the_granted_lease() {
     let replica = Replica::follower().await.restart().await;
     assert_eq!(replica.settle().await.vote, Vote::new_committed(2, id(2)));
+    assert_eq!(replica.grants().await, (false, false));
+    sleep(LEASE).await;
     assert_eq!(replica.grants().await, (true, true));
-    assert!(start.elapsed() < LEASE);
 }
 
 #[tokio::test(start_paused = true)]

@@ -74,14 +74,10 @@ impl Socket {
             segment_size: transmit.segment_size,
             src_ip: transmit.src_ip,
         };
-        match self.io.try_io(Interest::WRITABLE, || self.state.try_send((&self.io).into(), &transmit)) {
+        #[allow(deprecated, reason = "it logs errors with a rate limit, and QUIC treats the packet as lost")]
+        match self.io.try_io(Interest::WRITABLE, || self.state.send((&self.io).into(), &transmit)) {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => Sent::Blocked,
-            // QUIC treats it as lost. An MTU probe ends here too.
-            Err(error) => {
-                tracing::debug!(%error, to = %transmit.destination, "cannot send a datagram");
-                Sent::Gone
-            }
-            Ok(()) => Sent::Gone,
+            _ => Sent::Gone,
         }
     }
 

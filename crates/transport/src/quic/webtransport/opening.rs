@@ -106,6 +106,8 @@ impl Opening<'_> {
         let (mut settings, mut bytes) = (Settings::default(), BytesMut::new());
         // Drafts 02 and 07. Whoever offers a later one owes Safari a second flow control, above QUIC's.
         settings.enable_webtransport(1);
+        settings.remove(&Setting::WT_MAX_SESSIONS);
+        settings.remove(&Setting::WT_ENABLED);
         settings.encode(&mut bytes);
         let control = self.0.control.insert(self.0.connection.open_one_way().await.map_err(cut_short)?);
         control.write_all(bytes.freeze()).await.map_err(cut_short)

@@ -16,7 +16,7 @@ use rustls_pki_types::CertificateDer;
 use stentor_proto::{frame::ClientFrame, v1};
 use tokio::task::JoinHandle;
 use tower::ServiceExt;
-use web_transport_proto::{ConnectRequest, ConnectResponse, Settings};
+use web_transport_proto::{ConnectRequest, ConnectResponse, Setting, Settings};
 
 use super::{opening::*, *};
 use crate::{
@@ -128,7 +128,11 @@ impl Page {
 async fn a_page_gets_its_last_frames_before_the_session_ends() {
     let mut page = Page::new(PATIENCE).await;
     let mut control = page.connection.accept_uni().await.unwrap();
-    assert_eq!(Settings::read(&mut control).await.unwrap().supports_webtransport(), 1);
+    let settings = Settings::read(&mut control).await.unwrap();
+    assert_eq!(settings.supports_webtransport(), 1);
+    assert!(
+        ![Setting::WT_MAX_SESSIONS, Setting::WT_ENABLED].iter().any(|later_draft| settings.contains_key(later_draft))
+    );
     // Those of QPACK come first, and one says nothing.
     page.tell(&[]).await;
     page.tell(&[2]).await;
