@@ -47,7 +47,7 @@ scenarios)
   step "XMPP scenarios" "$python" -m pytest -q -p no:cacheprovider --tb=short "${@:2}"
   ;;
 conformance)
-  python=$(scripts/python.sh tests/xmpp/aioxmpp-requirements.txt)
+  python=$(PIP_NO_DEPS=1 scripts/python.sh tests/xmpp/aioxmpp-requirements.txt)
   aioxmpp_source >&2
   prosody=$(tests/servers/debian.sh --dependencies prosody)
   [ $# -gt 1 ] ||

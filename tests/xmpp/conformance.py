@@ -23,6 +23,8 @@ timeout = 5
 [provisioner.Provisioner]
 host = localhost
 """
+# aioxmpp expects a current event loop, which Python no longer creates.
+PYTEST = "import asyncio, sys, pytest; asyncio.set_event_loop(asyncio.new_event_loop()); sys.exit(pytest.main())"
 
 
 def run(source: Path, prosody: Path | None, options: list[str]) -> dict[str, str]:
@@ -31,7 +33,7 @@ def run(source: Path, prosody: Path | None, options: list[str]) -> dict[str, str
         config, report = Path(folder, "e2e.ini"), Path(folder, "report.xml")
         config.write_text(CONFIG + (f"prosody = {prosody}\n" if prosody else ""))
         files = [*sorted(source.glob("tests/**/test_e2e.py")), source / "tests/im/test_p2p.py"]
-        command = [sys.executable, "-m", "pytest", "-p", "aioxmpp.e2etest", "-p", "no:cacheprovider", "-q"]
+        command = [sys.executable, "-c", PYTEST, "-p", "aioxmpp.e2etest", "-p", "no:cacheprovider", "-q"]
         command += [f"--e2etest-config={config}", f"--junitxml={report}", "-m", "aioxmpp_e2etest", "--tb=short"]
         command += ["--disable-warnings", *options, *map(str, files)]
         output = subprocess.run(command, cwd=source, capture_output=not options, text=True, check=False)
