@@ -44,7 +44,7 @@
       <plugin>
         <groupId>org.jetbrains.kotlin</groupId>
         <artifactId>kotlin-maven-plugin</artifactId>
-        <version>2.5.0</version>
+        <version>2.2.21</version>
       </plugin>
     </plugins>
   </build>
