@@ -5,7 +5,7 @@ import { generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
+import type { Readable } from "node:stream";
 import { promisify } from "node:util";
 import type { JsonObject, JsonValue } from "@bufbuild/protobuf";
 import { expect } from "@playwright/test";
@@ -40,6 +40,16 @@ interface Program {
   finished(): Promise<void>;
 }
 
+/** `readline` also splits at U+2028, which a JSON string may contain. */
+async function* linesOf(stream: Readable): AsyncGenerator<string> {
+  let rest = "";
+  for await (const text of stream.setEncoding("utf8")) {
+    const lines = (rest + text).split("\n");
+    rest = lines.pop() ?? "";
+    yield* lines;
+  }
+}
+
 /** Starts a JVM with a token for each `user_device`. */
 async function java(main: string[], devices: string[], more: Record<string, string> = {}): Promise<Program> {
   const env: NodeJS.ProcessEnv = { ...process.env, GATEWAY: new URL(cluster.url()).host, CA: cluster.file.ca, ...more };
@@ -55,7 +65,7 @@ async function java(main: string[], devices: string[], more: Record<string, stri
     errors += text;
   });
   const closed = once(child, "close");
-  const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
+  const lines = linesOf(child.stdout);
   return {
     write: (line) => child.stdin.write(`${line}\n`),
     async line() {
