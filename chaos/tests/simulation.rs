@@ -246,8 +246,10 @@ fn a_cluster_serves_and_tells_the_truth_while_a_fault_lasts() {
 fn an_unreachable_broker_keeps_leading_while_the_others_are_apart() {
     let ([one, to, other], lasts) = ([0, 1, 2].map(Cluster::broker_ip), Duration::from_secs(15));
     let closed = |from| Fault::Firewall { from, to, lasts };
-    let faults = vec![closed(one), closed(other), Fault::Link { one, other, round_trip: None, lasts }];
-    let plan = Plan::monitored(faults, Expected { serves: true, ..Expected::default() });
+    let faults = vec![Fault::Link { one, other, round_trip: None, lasts }, closed(one), closed(other)];
+    let mut plan = Plan::monitored(faults, Expected { serves: true, ..Expected::default() });
+    // The link fails first. Otherwise the only broker that can ask for votes may lack an entry that both others have.
+    plan.schedule.as_mut().unwrap().0[0].at -= Duration::from_millis(200);
     for report in seeds_or(0..2).map(|seed| run(seed, &plan)) {
         assert!(report.violations.iter().all(|violation| violation.contains("are called lost")), "{report}");
     }
