@@ -112,7 +112,7 @@ check_android() {
   kotlin >/dev/null
   maven --file "$sdk/pom.xml" dependency:copy-dependencies
   unzip -q "$(fetch "net.java.dev.jna:jna:$(basename "$sdk"/target/dependency/jna-*.jar .jar | cut -c5-):aar")" -d "$scratch/jna"
-  step "Android's API level 24" maven --file "$sdk/pom.xml" org.codehaus.mojo:animal-sniffer-maven-plugin:1.30.0:check \
+  step "Android's API level 24" maven --file "$sdk/pom.xml" org.codehaus.mojo:animal-sniffer-maven-plugin:1.29.1:check \
     -Danimal.sniffer.signature=net.sf.androidscents.signature:android-api-level-24:7.0_r2
   step "JNA on pages of 16 KB" fits_large_pages "$scratch/jna/jni/arm64-v8a/libjnidispatch.so"
   step "R8" shrinks "$sdk"
