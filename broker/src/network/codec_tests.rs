@@ -82,6 +82,11 @@ fn answers_round_trip() {
     for response in [Ok(last), conflict.clone(), Err(AppendError::HigherVote(vote))] {
         assert_eq!(decode_append_response(&encode_append_response(&response), prev, last), Ok(response));
     }
+    for matched in [prev, None] {
+        let result = matched.as_ref().map(|id| append_response::Result::Partial(wire::log_id_to_proto(id)));
+        let partial = internal::AppendResponse { result, partial_none: matched.is_none() };
+        assert_eq!(decode_append_response(&partial, prev, last), Ok(Ok(matched)));
+    }
     let conflict = encode_append_response(&conflict);
     assert!(decode_append_response(&conflict, None, last).is_err(), "a conflict before the first entry is a lie");
     assert!(decode_append_response(&internal::AppendResponse::default(), prev, last).is_err());

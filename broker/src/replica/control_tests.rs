@@ -28,7 +28,10 @@ use stentor_raft_store::{
 };
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{super::follower, Control};
+use super::{
+    super::{follower, idle::Idle, parked::Parking},
+    Control,
+};
 use crate::base::raft::{LEASE, READ_LEASE, Raft, config};
 
 type Rpc<T> = Result<T, RPCError<TypeConfig>>;
@@ -246,6 +249,24 @@ async fn only_the_election_timer_starts_a_pre_vote() {
         assert_eq!(replica.has_sent_pre_vote_after(LEASE * 5).await, elections, "{heartbeats}, {elections}");
     }
     assert_eq!(replica.settle().await.current_term, 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replica_stands_only_while_it_ticks_and_elections_are_allowed() {
+    let replica = Replica::follower().await;
+    let idle = Idle::new(ShardId(1), replica.raft.clone(), Arc::new(Parking::new(None, 1)));
+    let stands = || replica.has_sent_pre_vote_after(LEASE * 5);
+    idle.tick(false);
+    idle.tick(true);
+    assert!(!stands().await, "it was opened without elections");
+    idle.park();
+    idle.allow_elections(true);
+    idle.tick(true);
+    assert!(!stands().await, "it is parked");
+    idle.wake();
+    assert!(!stands().await, "it does not tick");
+    idle.tick(true);
+    assert!(stands().await);
 }
 
 #[tokio::test(start_paused = true)]
