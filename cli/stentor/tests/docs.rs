@@ -157,8 +157,8 @@ fn links_lead_somewhere() {
     let mut broken = Vec::new();
     for path in all("md") {
         let text = fs::read_to_string(&path).unwrap();
-        for link in lines(&text, false).join("\n").split("](").skip(1) {
-            let link = link.split(')').next().unwrap();
+        for link in lines(&text, false).join("\n").replace("<img src=\"", "](").split("](").skip(1) {
+            let link = link.split([')', '"']).next().unwrap();
             if link.starts_with("http") {
                 continue;
             }
