@@ -469,3 +469,28 @@ def test_an_encrypted_chat_has_one_notice_and_refuses_sends(cluster, ann, bob):
     name = send(b, ann.jid, "plain")
     assert condition(b.expect(f"message[@id='{name}']")) == "not-allowed"
     assert bodies(b) == []
+
+
+def test_a_subject_is_the_first_line_and_mentions_move_with_the_body(ann, bob):
+    chat, a, b = ann.direct(bob), ann.connect(), bob.connect()
+    mention = f"<reference xmlns='urn:xmpp:reference:0' type='mention' begin='4' end='7' uri='xmpp:{bob.jid}'/>"
+    send(a, bob.jid, "see Bob", f"<subject>Disk fülls</subject>{mention}")
+    message = b.expect("message/body")
+    assert message.findtext("body") == "Disk fülls\nsee Bob"
+    assert [message.find("reference").get(name) for name in ("begin", "end")] == ["15", "18"]
+    send(a, bob.jid, "Disk full: 99 %", "<subject>Disk full</subject>")
+    b.expect(said("Disk full: 99 %"))
+    assert len(texts(bob, chat)) == 2
+
+
+def test_a_negative_priority_holds_back_direct_messages(ann, bob):
+    chat = ann.direct(bob)
+    ann.say(chat, "offline")
+    script = bob.connect(presence=False)
+    script.send("<presence><priority>-1</priority></presence>")
+    script.sync()
+    ann.say(chat, "live")
+    bob.connect("phone").expect(said("live"))
+    script.absent("message/body")
+    script.send("<presence/>")
+    assert [script.expect("message/body").findtext("body") for _ in range(2)] == ["offline", "live"]

@@ -71,7 +71,9 @@ def test_a_field_of_the_room_form_holds_or_refuses_the_form(tea, ann, bob):
         {"allowpm": "none"},
         {"maxusers": 10},
         {"getmemberlist": "moderator"},
+        {"getmemberlist": ""},
         {"presencebroadcast": "moderator"},
+        {"presencebroadcast": ""},
         {"roomowners": bob.jid},
         {"publicroom": 1},
         {"membersonly": 0, "publicroom": 0},
@@ -86,6 +88,25 @@ def test_a_field_of_the_room_form_holds_or_refuses_the_form(tea, ann, bob):
     send(b, room, "hello")
     a.expect(said("hello"))
     assert not shown(ann, group)["permissions"].get("public")
+
+
+def test_a_role_that_would_not_hold_as_asked_is_refused(tea, ann, bob):
+    group, room = tea
+    a = enter(ann, room)
+    enter(bob, room)
+    a.expect(of(room, bob))
+
+    def is_refused(role):
+        before = roles(ann, group)
+        response = admin(a, room, f"nick='{bob.id}' role='{role}'")
+        return response.get("type") == "error" and condition(response) == "not-allowed" and roles(ann, group) == before
+
+    assert is_refused("moderator")
+    a.result(configure(a, room, moderatedroom=1))
+    assert is_refused("participant")
+    a.result(admin(a, room, f"jid='{bob.jid}' affiliation='admin'"))
+    a.result(admin(a, room, f"nick='{bob.id}' role='moderator'"))
+    assert is_refused("participant")
 
 
 def test_a_room_password_is_refused(cluster, tea, ann, user):

@@ -22,6 +22,7 @@ const MAX_MENTION_BYTES: usize = 1_200;
 
 pub(super) struct Body {
     pub(super) text: String,
+    subject: String,
     mentions: Vec<TextEntity>,
 }
 
@@ -59,7 +60,8 @@ impl Body {
         let references = stanza.children().filter(|it| it.is("reference", ns::REFERENCE));
         let references = references.filter(|it| it.attribute("type") == Some("mention")).take(MAX_MENTIONS);
         let mentions = references.filter_map(|reference| mention(chat, &text, reference)).collect();
-        Self { text, mentions }
+        let subject = stanza.child("subject", ns::CLIENT).map(Element::text).unwrap_or_default().trim().to_owned();
+        Self { text, subject, mentions }
     }
 
     /// Removes ascending ranges of bytes, and the mentions that they touch.
@@ -100,6 +102,15 @@ impl Body {
         is_action
     }
 
+    /// Scripts put an alert's name into the subject, which becomes the first line.
+    fn prepend_subject(&mut self) {
+        if !self.text.starts_with(&self.subject) {
+            let line = format!("{}{}", self.subject, if self.text.is_empty() { "" } else { "\n" });
+            self.mentions.iter_mut().for_each(|mention| mention.start += line.len() as u32);
+            self.text.insert_str(0, &line);
+        }
+    }
+
     /// Most clients send no references, and begin a room's message with `nickname: ` instead.
     pub(super) fn into_parts(mut self, chat: Chat<'_>) -> (String, Vec<TextEntity>) {
         if self.mentions.is_empty()
@@ -109,6 +120,7 @@ impl Body {
         {
             self.mentions.push(entity(EntityKind::Mention, 0..end, user.to_string()));
         }
+        self.prepend_subject();
         let mut bytes = 0;
         self.mentions.retain(|mention| {
             bytes += mention.encoded_len();

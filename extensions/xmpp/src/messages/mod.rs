@@ -101,8 +101,22 @@ pub(crate) async fn update(session: &Arc<Session>, update: &Update) -> Result<()
     Ok(())
 }
 
-/// The client has sent its initial presence, so it gets the direct messages that it has missed.
-pub(crate) async fn became_available(session: &Arc<Session>) -> Result<(), StanzaError> {
+/// A client with a negative priority gets no direct messages (RFC 6121, 8.5.2), unless it has asked for carbons.
+pub(crate) async fn presence_sent(session: &Arc<Session>, is_initial: bool, priority: i64) -> Result<(), StanzaError> {
+    let (was_available, is_available) = {
+        let state = session.messages.lock();
+        (state.is_available, priority >= 0 || state.has_carbons)
+    };
+    if !is_available {
+        became_unavailable(session);
+    } else if is_initial || !was_available {
+        became_available(session).await?;
+    }
+    Ok(())
+}
+
+/// The client gets the direct messages that it has missed.
+async fn became_available(session: &Arc<Session>) -> Result<(), StanzaError> {
     let chats: Vec<_> = {
         let mut state = session.messages.lock();
         state.is_available = true;

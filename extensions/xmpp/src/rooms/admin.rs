@@ -10,7 +10,7 @@ use stentor_proto::{
 use super::{
     MUC_ADMIN, nick, participants,
     room::{Listing, affiliation},
-    signals, user_of_jid, user_of_nick, with_room,
+    show, signals, user_of_jid, user_of_nick, with_room,
 };
 use crate::{
     dispatch::{Iq, IqResult},
@@ -173,21 +173,30 @@ impl Subject<'_> {
         }
     }
 
+    /// The role `moderator` is refused: it ends with the visit, whereas an admin stays one and has more rights.
     async fn set_role(&self, role: &str, reason: &str) -> Result<(), StanzaError> {
         match (self.role().await?, role) {
             (Role::Unspecified, _) => Err(no_such_participant()),
             (_, "none") => self.remove(reason).await,
-            (old, "moderator") => self.change_role(old, old.max(Role::Admin)).await,
-            (Role::Owner, _) | (Role::Admin, "visitor") => {
-                Err(StanzaError::new(Condition::NotAllowed, "change the affiliation of an owner or admin instead"))
-            }
-            (old, "visitor") => self.change_role(old, Role::Reader).await,
-            (old, _) => {
-                if *self.user != self.session.user {
-                    self.restrict(Restriction::Mute, true).await?;
-                }
-                self.change_role(old, Role::Writer).await
-            }
+            (Role::Owner | Role::Admin, "moderator") => Ok(()),
+            (Role::Owner | Role::Admin, _) | (_, "moderator") => Err(StanzaError::new(
+                Condition::NotAllowed,
+                "the moderators are the owners and admins; change the affiliation instead",
+            )),
+            (old, _) => self.set_voice(old, role == "participant").await,
         }
+    }
+
+    async fn set_voice(&self, old: Role, has_voice: bool) -> Result<(), StanzaError> {
+        let new = if has_voice { Role::Writer } else { Role::Reader };
+        let needed = show(self.session, self.id).await?.permissions.unwrap_or_default().send();
+        if (new >= needed) != has_voice {
+            let who = if has_voice { "only admins and owners" } else { "all members" };
+            return Err(StanzaError::new(Condition::NotAllowed, format!("{who} write in this room")));
+        }
+        if has_voice && *self.user != self.session.user {
+            self.restrict(Restriction::Mute, true).await?;
+        }
+        self.change_role(old, new).await
     }
 }

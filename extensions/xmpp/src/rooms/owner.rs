@@ -107,11 +107,14 @@ fn configuration(shown: &v1::Conversation) -> Element {
 
 /// Why a field cannot have these values, in a room that will be public or not.
 fn objection(shown: &v1::Conversation, is_public: bool, name: &str, values: &[String]) -> Option<&'static str> {
-    let value = values.first()?.as_str();
+    let name = name.strip_prefix("muc#roomconfig_").unwrap_or(name);
+    // An empty list of roles means nobody. Any other empty field changes nothing.
+    let value =
+        values.first().map(String::as_str).or(matches!(name, "presencebroadcast" | "getmemberlist").then_some(""))?;
     let (is_on, is_off) = (matches!(value, "1" | "true"), matches!(value, "0" | "false"));
     let has = |role: &str| values.iter().any(|value| value == role);
     let was_public = shown.permissions.as_ref().is_some_and(|it| it.public());
-    let (holds, why) = match name.strip_prefix("muc#roomconfig_").unwrap_or(name) {
+    let (holds, why) = match name {
         "roomname" | "roomdesc" | "membersonly" | "changesubject" | "allowinvites" | MEMBER_INVITES => return None,
         // These restrict nobody: the archive has the history anyway.
         "lang" | "historylength" | "defaulthistorymessages" | "muc#maxhistoryfetch" | "public_list" => return None,
