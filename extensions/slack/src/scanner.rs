@@ -83,7 +83,7 @@ impl<'a> Scanner<'a> {
             '<' if self.level != Level::Plain => Tag::parse(rest).map(tag),
             '[' if self.level == Level::Markdown && is_apart() => Tag::parse_markdown(rest).map(tag),
             '`' if self.level >= Level::Styles && is_apart() && !before.ends_with('\\') => code(&rest[1..]),
-            ':' if self.level != Level::Tags && is_apart() => {
+            ':' if self.level != Level::Tags && is_apart() && !is_line_number(before, &rest[1..]) => {
                 shortcode(&rest[1..]).map(|(emoji, name_bytes)| (Markup::Emoji(emoji), name_bytes + 2))
             }
             '@' if self.links_names && self.level >= Level::Emoji && is_apart() => {
@@ -143,6 +143,12 @@ fn style(mark: &str, level: Level) -> Option<EntityKind> {
 /// White space, emoji, and punctuation that programs do not use.
 fn is_separator(c: char) -> bool {
     c.is_whitespace() || !c.is_ascii() && !c.is_alphanumeric()
+}
+
+/// `:100:` is an emoji, but not in `<string>:100:` or `"a.conf":100:`.
+fn is_line_number(before: &str, after: &str) -> bool {
+    before.ends_with(['>', ')', ']', '"', '\''])
+        && after.trim_start_matches(|c: char| c.is_ascii_digit()).starts_with(':')
 }
 
 fn begins_with_emoji(text: &str) -> bool {

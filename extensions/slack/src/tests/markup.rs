@@ -14,7 +14,8 @@ const VERBATIM: &str = r#"pkg/__init__.py ¦ __name__ ¦ __main__.__doc__ ¦ a*b
 ¦ ~/other ¦ file~ ¦ HEAD~2 ¦ ~~~^^^ ¦ <none> ¦ List<String> ¦ x < y > z ¦ Vec<std::string> ¦ <xs:element> ¦ #<Foo:0x1> ¦ <>
 ¦ Map<key:string|number> ¦ <!DOCTYPE html> ¦ <!-- a --> ¦ <#if a> ¦ <|end|> ¦ <script>alert(1)</script> ¦ <javascript:alert(1)|a>
 ¦ :nope: ¦ 12:30:45 ¦ 2001:db8::a:1 ¦ fe80::abcd:1234:1 ¦ [::1]:80 ¦ :ab:cd ¦ std::thread::spawn ¦ a:100:b ¦ C:\dir\*.* ¦ \*a\*
-¦ \\host\_a_ ¦ `a' ¦ >=5 ¦ >90% ¦ >>>>>>> ¦ &copy; ¦ a&b ¦ @ann ¦ *_* ¦ https://e.org/_a_/*b*/:tada: ¦ https://e.org/(a,:key:)"#;
+¦ \\host\_a_ ¦ `a' ¦ >=5 ¦ >90% ¦ >>>>>>> ¦ &copy; ¦ a&b ¦ @ann ¦ *_* ¦ https://e.org/_a_/*b*/:tada: ¦ https://e.org/(a,:key:)
+¦ <string>:100: ¦ (eval):100: ¦ "a.conf":1234:"#;
 
 fn verbatim() -> Vec<&'static str> {
     VERBATIM.split('¦').map(str::trim).collect()
