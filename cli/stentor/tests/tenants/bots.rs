@@ -140,6 +140,10 @@ async fn a_role_is_used_only_with_manage(scene: &Scene) {
     let (own, other) = (bot.send("own").await, scene.ann.send("other").await);
     scene.ann.in_tea("Conversations/AddParticipant", json!({ "user": "bob" })).await;
     let acts = [
+        (
+            "Messages/React",
+            json!({ "conversation": "tea", "seq": own, "reaction": "x", "remove": true, "user": "bob" }),
+        ),
         ("Messages/Delete", json!({ "conversation": "tea", "seq": other })),
         ("Conversations/RemoveParticipant", json!({ "conversation": "tea", "user": "bob" })),
         ("Conversations/Create", json!({ "conversation": "own", "kind": "CONVERSATION_KIND_GROUP" })),

@@ -107,6 +107,7 @@ impl Handlers {
             conversations::RemoveParticipant::PATH => {
                 return Ok(is_other(&decode_request::<v1::ParticipantRequest>(request)?.user));
             }
+            messages::React::PATH => return Ok(is_other(&decode_request::<v1::ReactRequest>(request)?.user)),
             messages::Unschedule::PATH => return Ok(is_other(&decode_request::<v1::UnscheduleRequest>(request)?.user)),
             messages::ListScheduled::PATH => return Ok(decode_request::<v1::ListScheduledRequest>(request)?.all),
             messages::Delete::PATH => {
