@@ -102,11 +102,17 @@ test("messages are sent, edited and deleted, and errors have Telegram's words", 
   await bot("deleteMyCommands");
   expect(await bot("getMyCommands")).toEqual([]);
 
-  const poll = await bot("sendPoll", { chat_id, question: "Tea?", options: [{ text: "yes" }, "no"] });
+  const poll = await bot("sendPoll", {
+    chat_id,
+    question: "Tea?",
+    options: [{ text: "yes" }, "no"],
+    reply_markup: { inline_keyboard: [[{ text: "Stop", callback_data: "stop" }]] },
+  });
   await user("Messages/Vote", { conversation, seq: poll.message_id, choices: [1] });
   expect(await take(bot, 1)).toMatchObject([{ poll: { id: poll.poll.id, total_voter_count: 1 } }]);
   const stopped = await bot("stopPoll", { chat_id, message_id: poll.message_id });
   expect(stopped).toMatchObject({ is_closed: true, options: [{ voter_count: 0 }, { voter_count: 1 }] });
+  await fails(bot("editMessageReplyMarkup", { chat_id, message_id: poll.message_id }), 400, "message is not modified");
 
   await user("Users/Block", { user: "bea_bot" });
   await until(() => send({})).toMatchObject({ status: 403, description: "Forbidden: bot was blocked by the user" });

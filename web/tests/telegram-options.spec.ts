@@ -151,7 +151,7 @@ test("a bot manages roles, permissions, links and join requests", async () => {
 });
 
 test("a support bot relays with origins, and hears of reactions", async () => {
-  const { bot, chat_id, direct, say, user, guest, conversation } = await club("max");
+  const { bot, chat_id, direct, say, user, guest, conversation, user_id } = await club("max");
   await bot("getUpdates", { allowed_updates: ["message", "message_reaction"] });
   await user("Users/UpdateProfile", { profile: { name: "Max", fields: { language: "de" } } });
   const message_id = await say("late", { fields: { "stentor.forwarded_from": "guest" } });
@@ -176,6 +176,11 @@ test("a support bot relays with origins, and hears of reactions", async () => {
     { message_reaction: { ...about, old_reaction: [], new_reaction: thumb } },
     { message_reaction: { ...about, old_reaction: thumb, new_reaction: [] } },
   ]);
+  const seq = forward.message_id;
+  for (const as of [guest, user]) await as("Messages/React", { conversation, seq, reaction: "👎" });
+  await react(seq, false);
+  expect(await bot("deleteMessageReaction", { chat_id, message_id: seq, user_id })).toBe(true);
+  expect((await user("Messages/ListReactions", { conversation, seq })).reactions).toMatchObject([{ user: "max" }]);
   expect(await bot("deleteMessage", { chat_id: direct, message_id })).toBe(true);
   await fails(bot("forwardMessage", { chat_id, from_chat_id: direct, message_id }), 400, "not found");
 });
@@ -206,6 +211,11 @@ test("media, live locations and the largest keyboard are edited, and the chat fo
   await bot("deleteMessage", it);
   for (const { document } of [sent, edited]) await fails(bot("getFile", document), 400, "invalid file_id");
 
+  const keyboard = Array.from({ length: 30 }, (_, y) => Array.from({ length: 10 }, (_, x) => `Seat ${10 * y + x}`));
+  await bot("sendMessage", { chat_id, text: "Which seat?", reply_markup: { keyboard } });
+  await tab.button("Seat 299").click();
+  expect(await take(bot, 1)).toMatchObject([{ message: { text: "Seat 299" } }]);
+
   const live = await bot("sendLocation", { chat_id, latitude: 1, longitude: 2, live_period: 600 });
   const move = { chat_id, message_id: live.message_id, latitude: 3, longitude: 4 };
   expect(live.location.live_period).toBeGreaterThan(500);
@@ -216,7 +226,11 @@ test("media, live locations and the largest keyboard are edited, and the chat fo
   expect((await bot("stopMessageLiveLocation", move)).location).toEqual({ latitude: 3, longitude: 4 });
   await fails(bot("editMessageLiveLocation", move), 400, "message can't be edited");
   expect((await bot("sendDice", { chat_id, emoji: "🏀" })).dice).toEqual({ emoji: "🏀", value: expect.any(Number) });
-  for (const kind of ["voice", "audio", "video", "sticker", "animation"]) {
+  const { animation } = await bot("sendAnimation", form({ chat_id, animation: new File([PIXEL], "a.gif") }));
+  expect(await bot("sendAnimation", { chat_id, animation: animation.file_id })).toMatchObject({
+    animation: { width: 1 },
+  });
+  for (const kind of ["voice", "audio", "video", "sticker"]) {
     const method = `send${kind[0]?.toUpperCase()}${kind.slice(1)}`;
     expect(await bot(method, form({ chat_id, [kind]: new File([PIXEL], "a.gif") }))).toHaveProperty("message_id");
   }

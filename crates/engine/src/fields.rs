@@ -73,7 +73,7 @@ pub(crate) fn check_within(
         reason.at_most("fields", bytes, bytes_with_buttons, "bytes together with buttons and `entities`")?;
     }
     #[cfg(feature = "server")]
-    crate::bot::buttons::check(fields)?;
+    crate::bot::buttons::check(fields, bytes_with_buttons)?;
     fields.iter().try_for_each(|(name, value)| {
         if name.is_empty() || check_text(reason, "", name, NAME_BYTES, false).is_err() {
             let expected = format!("1 to {NAME_BYTES} bytes without control characters");

@@ -15,6 +15,7 @@ const REFUSED: &[(&str, &str)] = &[
     ("receiver_user_id", VISIBLE),
     ("direct_messages_topic_id", VISIBLE),
     ("business_connection_id", "a bot acts only in its own name"),
+    ("actor_chat_id", "only users react"),
     ("suggested_post_parameters", "there are no suggested posts"),
     ("ip_address", "the address of a webhook comes from DNS"),
     ("hide_results_until_closes", VOTERS),

@@ -20,6 +20,7 @@ test("buttons keep their rows, and lose every address that is not of the web", (
   const rows = [good, bad, [null, { text: " ", data: "y" }, { text: "none" }], "row"];
   expect(buttonsOf(field("buttons", { rows }))).toEqual([good]);
   expect(buttonsOf(field("buttons", { rows: [Array(150).fill(good[0])] }))[0]).toHaveLength(100);
+  expect(keyboardOf(field("keyboard", { rows: [Array(350).fill({ text: "a" })] }))?.rows[0]).toHaveLength(300);
   for (const json of ["", "{", "null", "7", '{"rows":{}}'])
     expect(buttonsOf({ fields: { "stentor.buttons": json } })).toEqual([]);
 });

@@ -7,6 +7,7 @@ import { isWebAddress, listOf, members, textOf } from "./json.js";
 export { isWebAddress };
 
 const MAX_BUTTONS = 100;
+const MAX_KEYS = 300;
 
 /** It has one of `data`, `url` and `app`. A key of a reply keyboard has `app` or none. */
 export interface BotButton {
@@ -30,8 +31,8 @@ export interface ReplyKeyboard {
 
 type Action = (button: Record<string, unknown>) => Omit<BotButton, "text"> | undefined;
 
-function rowsOf(rows: unknown, actionOf: Action): BotButton[][] {
-  let left = MAX_BUTTONS;
+function rowsOf(rows: unknown, max: number, actionOf: Action): BotButton[][] {
+  let left = max;
   const buttonOf = (button: unknown): BotButton[] => {
     const [text, action] = [textOf(Object(button).text), actionOf(Object(button))];
     return text.trim() && action && left-- > 0 ? [{ text, ...action }] : [];
@@ -43,7 +44,7 @@ function rowsOf(rows: unknown, actionOf: Action): BotButton[][] {
 
 /** The rows of buttons under a message. Invalid buttons are left out. */
 export function buttonsOf({ fields }: Pick<Event, "fields">): BotButton[][] {
-  return rowsOf(members(fields["stentor.buttons"]).rows, ({ data, url, app }) => {
+  return rowsOf(members(fields["stentor.buttons"]).rows, MAX_BUTTONS, ({ data, url, app }) => {
     if (typeof data === "string") return { data };
     if (isWebAddress(url)) return { url };
     return isWebAddress(app) ? { app } : undefined;
@@ -55,7 +56,7 @@ export function keyboardOf({ fields }: Pick<Event, "fields">): ReplyKeyboard | u
   const { rows, once, placeholder, remove, selective } = members(fields["stentor.keyboard"]);
   const audience = selective === true ? { selective } : {};
   if (remove === true) return { rows: [], once: false, placeholder: "", ...audience };
-  const keys = rowsOf(rows, ({ app }) => (app === undefined ? {} : isWebAddress(app) ? { app } : undefined));
+  const keys = rowsOf(rows, MAX_KEYS, ({ app }) => (app === undefined ? {} : isWebAddress(app) ? { app } : undefined));
   return keys.length ? { rows: keys, once: once === true, placeholder: textOf(placeholder), ...audience } : undefined;
 }
 

@@ -21,6 +21,8 @@ pub const MENU: &str = "stentor.menu";
 pub const STREAM_BYTES: usize = 64;
 
 const MAX_BUTTONS: usize = 100;
+/// Buttons of a reply keyboard, at the apply levels with large headers.
+const MAX_KEYS: usize = 300;
 const TEXT_BYTES: usize = 256;
 const DATA_BYTES: usize = 64;
 
@@ -110,17 +112,17 @@ pub(crate) fn shorten(header: &mut EventHeader) {
     }
 }
 
-/// Validates the fields of this module. Their size is checked already.
-pub(crate) fn check(fields: &Fields) -> Result<(), Refusal> {
+/// Validates the fields of this module. Their size is checked already, against the apply level's `max_bytes`.
+pub(crate) fn check(fields: &Fields, max_bytes: usize) -> Result<(), Refusal> {
     if let Some(Buttons { rows }) = parse(fields, BUTTONS)? {
-        check_rows(BUTTONS, &rows)?;
+        check_rows(BUTTONS, &rows, MAX_BUTTONS)?;
     }
     if let Some(Keyboard { rows, placeholder, remove, .. }) = parse(fields, KEYBOARD)? {
         if remove != rows.is_empty() {
             return Err(Reason::BadFields.with(format!("`fields.{KEYBOARD}` needs either `rows` or `remove`")));
         }
         check_text(Reason::BadFields, &format!("fields.{KEYBOARD}.placeholder"), &placeholder, TEXT_BYTES, false)?;
-        check_rows(KEYBOARD, &rows)?;
+        check_rows(KEYBOARD, &rows, if max_bytes > fields::SMALL_BYTES_WITH_BUTTONS { MAX_KEYS } else { MAX_BUTTONS })?;
     }
     fields
         .get(STREAM)
@@ -144,10 +146,10 @@ fn parse<T: DeserializeOwned>(fields: &Fields, name: &str) -> Result<Option<T>, 
     serde_json::from_str(json).map(Some).map_err(|error| invalid(error.column()))
 }
 
-fn check_rows(name: &str, rows: &[Vec<Button>]) -> Result<(), Refusal> {
+fn check_rows(name: &str, rows: &[Vec<Button>], max: usize) -> Result<(), Refusal> {
     let field = format!("fields.{name}");
-    Reason::BadFields.at_most(&field, rows.iter().map(Vec::len).sum(), MAX_BUTTONS, "buttons")?;
-    Reason::BadFields.at_most(&field, rows.len(), MAX_BUTTONS, "rows")?;
+    Reason::BadFields.at_most(&field, rows.iter().map(Vec::len).sum(), max, "buttons")?;
+    Reason::BadFields.at_most(&field, rows.len(), max, "rows")?;
     for (y, row) in rows.iter().enumerate() {
         for (x, button) in row.iter().enumerate() {
             if let Err(problem) = check_button(button, name == KEYBOARD) {
@@ -226,6 +228,20 @@ mod tests {
             [app_text(&app, "https://a.example"), app_text(&app, "https://b.example")],
             [Some("Go".into()), None]
         );
+    }
+
+    #[test]
+    fn only_a_reply_keyboard_in_a_large_header_has_more_than_100_buttons() {
+        let (small, large) = (fields::SMALL_BYTES_WITH_BUTTONS, fields::BYTES_WITH_BUTTONS);
+        for (name, button, max_bytes, most) in [
+            (KEYBOARD, r#"[{"text":"a"}]"#, large, 300),
+            (KEYBOARD, r#"[{"text":"a"}]"#, small, 100),
+            (BUTTONS, r#"[{"text":"a","data":"b"}]"#, large, 100),
+        ] {
+            let of = |count| field(name, &format!(r#"{{"rows":[{}]}}"#, vec![button; count].join(",")));
+            let passes = |count| fields::check_within(&of(count), &[], max_bytes).is_ok();
+            assert_eq!([most, most + 1].map(passes), [true, false], "{name} within {max_bytes} bytes");
+        }
     }
 
     #[test]

@@ -45,10 +45,14 @@ struct Editing {
 impl Editing {
     async fn begin(call: &Call<'_>) -> Result<Self, Error> {
         let chat = call.chat().await?;
-        let mut message = call.message(&chat, "edit").await?;
+        let message = call.message(&chat, "edit").await?;
         if message.sender != call.bot.user {
             return Err(Error::bad("message can't be edited"));
         }
+        Self::of(call, chat, message)
+    }
+
+    fn of(call: &Call<'_>, chat: Chat, mut message: Event) -> Result<Self, Error> {
         let before = edit_request(&chat, &message);
         message.fields.remove(BUTTONS);
         match keyboards::field(&call.params.json("reply_markup")?)? {
@@ -168,9 +172,13 @@ pub(super) async fn stop_poll(call: &Call<'_>) -> Result<Value, Error> {
     if poll.sender != call.bot.user || objects::body_of(&poll, objects::POLL).is_null() {
         return Err(Error::bad("poll can't be stopped"));
     }
-    let request = EndPollRequest { conversation: chat.id.clone(), seq: poll.seq, client_id: String::new() };
+    let Editing { chat, message, before } = Editing::of(call, chat, poll)?;
+    let request = EndPollRequest { conversation: chat.id.clone(), seq: message.seq, client_id: String::new() };
     if call.api::<messages::EndPoll>(request).await?.seq == 0 {
         return Err(Error::bad("poll has already been closed"));
+    }
+    if message.fields != before.fields {
+        call.api::<messages::Edit>(edit_request(&chat, &message)).await?;
     }
     // Votes can have arrived since the first read.
     let ended = call.message(&chat, "stop").await?;
@@ -191,6 +199,18 @@ pub(super) async fn react(call: &Call<'_>) -> Result<Value, Error> {
         let request =
             ReactRequest { conversation: chat.id.clone(), seq: message.seq, reaction, remove, ..Default::default() };
         call.api::<messages::React>(request).await?;
+    }
+    Ok(true.into())
+}
+
+/// Removes a user's reactions to a message. Listing who has reacted would need the scope `READ_ALL`.
+pub(super) async fn remove_reactions(call: &Call<'_>) -> Result<Value, Error> {
+    let (chat, user) = (call.chat().await?, call.user().await?);
+    let message = call.message(&chat, "react").await?;
+    for found in message.reactions {
+        let (conversation, seq, reaction, user) = (chat.id.clone(), message.seq, found.reaction, user.clone());
+        let request = ReactRequest { conversation, seq, reaction, remove: true, user, client_id: String::new() };
+        call.api::<messages::React>(request).await.map_err(|error| chat.explain(error))?;
     }
     Ok(true.into())
 }

@@ -1,8 +1,9 @@
 //! Sends messages with files, and names the files for download.
 
 use futures_util::FutureExt;
+use percent_encoding::percent_decode_str;
 use serde_json::{Value, json};
-use stentor_engine::text::Text;
+use stentor_engine::text::{Text, prefix};
 use stentor_files::inspect::BY_CONTENT;
 use stentor_gateway::extension::Upload;
 use stentor_proto::{
@@ -17,6 +18,20 @@ use crate::{Call, Error, Params, call::Chat, ids, keyboards, markup, options};
 const MAX_FILES: usize = 10;
 const MAX_PHOTO_DOWNLOAD_BYTES: usize = 5 * 1024 * 1024;
 const MAX_DOWNLOAD_BYTES: usize = 20 * 1024 * 1024;
+/// With a dot, they fit a file's name of 255 bytes.
+const MAX_STEM_BYTES: usize = 238;
+const MAX_EXTENSION_BYTES: usize = 16;
+
+/// The decoded last segment of the path. A long name keeps its extension.
+fn name_in_url(url: &str) -> String {
+    let segment = url.split(['?', '#']).next().and_then(|path| path.rsplit('/').next()).unwrap_or_default();
+    let name =
+        percent_decode_str(segment).decode_utf8_lossy().replace(|c: char| c.is_control() || "/\\".contains(c), "_");
+    match name.rsplit_once('.').filter(|(_, extension)| extension.len() <= MAX_EXTENSION_BYTES) {
+        Some((stem, extension)) => format!("{}.{extension}", prefix(stem, MAX_STEM_BYTES)),
+        None => prefix(&name, MAX_STEM_BYTES).to_owned(),
+    }
+}
 
 /// The file in the parameter `name`: a part of the request, an address or a `file_id`. Without a kind, the content decides.
 async fn file(
@@ -38,8 +53,7 @@ async fn file(
         }
         Upload::Bytes(part.content.clone())
     } else if given.starts_with("http://") || given.starts_with("https://") {
-        let path = given.split(['?', '#']).next().unwrap_or_default();
-        file.name = path.rsplit('/').next().unwrap_or_default().chars().take(60).collect();
+        file.name = name_in_url(&given);
         Upload::Url(given, if kind == Some(FileKind::Picture) { MAX_PHOTO_DOWNLOAD_BYTES } else { MAX_DOWNLOAD_BYTES })
     } else if given.is_empty() {
         return Err(Error::bad(format!("there is no {name} in the request")));
@@ -68,6 +82,16 @@ pub(super) async fn send(call: &Call<'_>, name: &str, kind: Option<FileKind>) ->
     keyboards::field(&call.params.json("reply_markup")?)?;
     let file = file(call, &chat, (&call.params, name), kind).await?;
     post_one(call, &chat, of_text(caption), &[file]).await
+}
+
+/// An animation is stored as a picture or a video. Bots take its `file_id` from the result's `animation`.
+pub(super) async fn send_animation(call: &Call<'_>) -> Result<Value, Error> {
+    let mut message = send(call, "animation", None).await?;
+    if let Some(mut file) = message["photo"].get(0).or(message.get("video")).cloned() {
+        file["duration"] = file["duration"].as_u64().unwrap_or_default().into();
+        message["animation"] = file;
+    }
+    Ok(message)
 }
 
 /// The file of an `InputMedia`.
@@ -125,4 +149,17 @@ pub(super) async fn get_file(call: &Call<'_>) -> Result<Value, Error> {
     let file = call.api::<files::Get>(request).await?.files.pop().ok_or_else(invalid)?;
     let path = ids::file_path(&conversation, &file.id, &file.name);
     Ok(json!({"file_id": file_id, "file_unique_id": file.id, "file_size": file.size, "file_path": path}))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_from_an_address_is_decoded_and_keeps_its_extension() {
+        assert_eq!(name_in_url("https://e.org/a/%D0%AF%20b.pdf?c=/d.e#f"), "Я b.pdf");
+        assert_eq!(name_in_url("https://e.org/..%2F..%5Ca%0A%FF"), ".._.._a_\u{fffd}");
+        assert_eq!(name_in_url(&format!("https://e.org/{}.pdf", "%D0%AF".repeat(200))), "Я".repeat(119) + ".pdf");
+        assert_eq!(name_in_url(&format!("https://e.org/a.{}", "b".repeat(300))).len(), MAX_STEM_BYTES);
+    }
 }

@@ -44,11 +44,18 @@ fn continuation(field: &str) -> String {
     format!("{field}+")
 }
 
+/// Word filters read each field alone, so the cut is between two words if both parts then fit.
+fn split(text: &str) -> (&str, &str) {
+    let start = prefix(text, MAX_FIELD_BYTES);
+    let space = start.rfind(char::is_whitespace).filter(|at| start != text && text.len() - at <= MAX_FIELD_BYTES);
+    text.split_at(space.unwrap_or(start.len()))
+}
+
 pub(super) async fn set_text(call: &Call<'_>, text: &str) -> Result<Value, Error> {
     let value = call.params.text(text);
     let profile = match field_of(call, text) {
         Some(field) => {
-            let (start, rest) = value.split_at(prefix(&value, MAX_FIELD_BYTES).len());
+            let (start, rest) = split(&value);
             Profile {
                 fields: [(continuation(&field), rest.into()), (field, start.into())].into(),
                 ..Profile::default()
@@ -113,4 +120,16 @@ pub(super) async fn get_menu(call: &Call<'_>) -> Result<Value, Error> {
         Some(button) => json!({"type": "web_app", "text": button.text, "web_app": {"url": button.app}}),
         None => json!({"type": "commands"}),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_text_is_split_between_words() {
+        assert_eq!(split("a b"), ("a b", ""));
+        assert_eq!(split(&("a ".repeat(511) + "word")).1, " word");
+        assert_eq!(split(&format!("a {}", "字".repeat(510))).0.len(), 1_022);
+    }
 }
