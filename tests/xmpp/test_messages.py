@@ -480,7 +480,9 @@ def test_a_subject_is_the_first_line_and_mentions_move_with_the_body(ann, bob):
     assert [message.find("reference").get(name) for name in ("begin", "end")] == ["15", "18"]
     send(a, bob.jid, "Disk full: 99 %", "<subject>Disk full</subject>")
     b.expect(said("Disk full: 99 %"))
-    assert len(texts(bob, chat)) == 2
+    send(a, bob.jid, "db12 is down", "<subject>db1</subject>")
+    b.expect(said("db1\ndb12 is down"))
+    assert len(texts(bob, chat)) == 3
 
 
 def test_a_negative_priority_holds_back_direct_messages(ann, bob):
@@ -494,3 +496,8 @@ def test_a_negative_priority_holds_back_direct_messages(ann, bob):
     script.absent("message/body")
     script.send("<presence/>")
     assert [script.expect("message/body").findtext("body") for _ in range(2)] == ["offline", "live"]
+    script.send("<presence><priority>-1</priority></presence>")
+    script.sync()
+    ann.say(chat, "copied")
+    script.set(CARBONS)
+    script.expect(said("copied"))

@@ -110,6 +110,10 @@ test("messages are sent, edited and deleted, and errors have Telegram's words", 
   });
   await user("Messages/Vote", { conversation, seq: poll.message_id, choices: [1] });
   expect(await take(bot, 1)).toMatchObject([{ poll: { id: poll.poll.id, total_voter_count: 1 } }]);
+  const tooMany = { inline_keyboard: Array(101).fill([{ text: "a", callback_data: "a" }]) };
+  expect(await bot("stopPoll", { chat_id, message_id: poll.message_id, reply_markup: tooMany })).toMatchObject({
+    status: 400,
+  });
   const stopped = await bot("stopPoll", { chat_id, message_id: poll.message_id });
   expect(stopped).toMatchObject({ is_closed: true, options: [{ voter_count: 0 }, { voter_count: 1 }] });
   await fails(bot("editMessageReplyMarkup", { chat_id, message_id: poll.message_id }), 400, "message is not modified");

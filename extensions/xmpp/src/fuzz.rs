@@ -64,7 +64,7 @@ pub fn event(mut data: &[u8]) -> String {
     let conversation = ConversationId::direct(&session.user, &UserId::new("bob").expect("a valid id"));
     let step = Step::Event(record::Event { header, body: Bytes::copy_from_slice(data) });
     let state = Output::State { conversation: conversation.clone(), head: Seq(0), delivered: Seq(0), read: Seq(0) };
-    run(&session, messages::presence_sent(&session, true, 0));
+    run(&session, messages::presence_sent(&session, 0));
     for update in [Output::UpToDate, state, Output::Step { conversation, step, credit_bytes: 0 }] {
         run(&session, dispatch::update(&session, update));
     }

@@ -139,11 +139,17 @@ async fn a_role_is_used_only_with_manage(scene: &Scene) {
     let (bot, _) = scene.bot("moderator", "send").await;
     let (own, other) = (bot.send("own").await, scene.ann.send("other").await);
     scene.ann.in_tea("Conversations/AddParticipant", json!({ "user": "bob" })).await;
+    let body = BASE64_STANDARD.encode(r#"{"question":"Tea?","options":["yes","no"]}"#);
+    let poll = bot
+        .in_tea("Messages/Send", json!({ "contentType": "application/vnd.stentor.poll+json", "body": body }))
+        .await["seq"]
+        .clone();
     let acts = [
         (
             "Messages/React",
             json!({ "conversation": "tea", "seq": own, "reaction": "x", "remove": true, "user": "bob" }),
         ),
+        ("Messages/Vote", json!({ "conversation": "tea", "seq": poll, "user": "bob" })),
         ("Messages/Delete", json!({ "conversation": "tea", "seq": other })),
         ("Conversations/RemoveParticipant", json!({ "conversation": "tea", "user": "bob" })),
         ("Conversations/Create", json!({ "conversation": "own", "kind": "CONVERSATION_KIND_GROUP" })),

@@ -108,6 +108,7 @@ impl Handlers {
                 return Ok(is_other(&decode_request::<v1::ParticipantRequest>(request)?.user));
             }
             messages::React::PATH => return Ok(is_other(&decode_request::<v1::ReactRequest>(request)?.user)),
+            messages::Vote::PATH => return Ok(is_other(&decode_request::<v1::VoteRequest>(request)?.user)),
             messages::Unschedule::PATH => return Ok(is_other(&decode_request::<v1::UnscheduleRequest>(request)?.user)),
             messages::ListScheduled::PATH => return Ok(decode_request::<v1::ListScheduledRequest>(request)?.all),
             messages::Delete::PATH => {

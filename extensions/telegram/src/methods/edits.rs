@@ -173,12 +173,16 @@ pub(super) async fn stop_poll(call: &Call<'_>) -> Result<Value, Error> {
         return Err(Error::bad("poll can't be stopped"));
     }
     let Editing { chat, message, before } = Editing::of(call, chat, poll)?;
+    // The buttons go first, so that a refusal leaves the poll open. A bot that may not edit can still stop its poll.
+    if message.fields != before.fields && !message.poll.as_ref().is_some_and(|poll| poll.ended) {
+        match call.api::<messages::Edit>(edit_request(&chat, &message)).await {
+            Err(error) if error.status == 429 || call.params.is_set("reply_markup") => return Err(chat.explain(error)),
+            _ => {}
+        }
+    }
     let request = EndPollRequest { conversation: chat.id.clone(), seq: message.seq, client_id: String::new() };
     if call.api::<messages::EndPoll>(request).await?.seq == 0 {
         return Err(Error::bad("poll has already been closed"));
-    }
-    if message.fields != before.fields {
-        call.api::<messages::Edit>(edit_request(&chat, &message)).await?;
     }
     // Votes can have arrived since the first read.
     let ended = call.message(&chat, "stop").await?;

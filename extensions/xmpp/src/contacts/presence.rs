@@ -53,9 +53,8 @@ pub(super) async fn available(session: &Arc<Session>, stanza: &Element) -> Resul
     let show = text_of("show");
     change_activity(session, |own| own.is_away = matches!(show.trim(), "away" | "xa"));
     reflect(session, stanza);
-    let is_initial = !session.contacts.lock().own.is_available;
-    messages::presence_sent(session, is_initial, text_of("priority").trim().parse().unwrap_or(0)).await?;
-    if is_initial {
+    messages::presence_sent(session, text_of("priority").trim().parse().unwrap_or(0)).await?;
+    if !session.contacts.lock().own.is_available {
         let _lists = lock_lists(session).await;
         roster::load(session).await?;
         session.contacts.lock().own.is_available = true;

@@ -104,7 +104,9 @@ impl Body {
 
     /// Scripts put an alert's name into the subject, which becomes the first line.
     fn prepend_subject(&mut self) {
-        if !self.text.starts_with(&self.subject) {
+        let is_repeated =
+            self.text.strip_prefix(&self.subject).is_some_and(|rest| !rest.starts_with(char::is_alphanumeric));
+        if !self.subject.is_empty() && !is_repeated {
             let line = format!("{}{}", self.subject, if self.text.is_empty() { "" } else { "\n" });
             self.mentions.iter_mut().for_each(|mention| mention.start += line.len() as u32);
             self.text.insert_str(0, &line);

@@ -58,6 +58,7 @@ pub(crate) async fn iq(session: &Arc<Session>, iq: &Iq<'_>) -> IqResult {
         (ns::MAM, ..) => return archive::iq(session, iq).await,
         (ns::CARBONS, name @ ("enable" | "disable"), Target::Account | Target::Server) if iq.is_set => {
             session.messages.lock().has_carbons = name == "enable";
+            update_availability(session).await?;
         }
         (ns::MODERATE, "moderate", Target::Room { conversation, nick: None })
             if iq.is_set && conversation.direct_users().is_none() =>
@@ -101,16 +102,23 @@ pub(crate) async fn update(session: &Arc<Session>, update: &Update) -> Result<()
     Ok(())
 }
 
+/// The client has sent an available presence.
+pub(crate) async fn presence_sent(session: &Arc<Session>, priority: i64) -> Result<(), StanzaError> {
+    session.messages.lock().priority = Some(priority);
+    update_availability(session).await
+}
+
 /// A client with a negative priority gets no direct messages (RFC 6121, 8.5.2), unless it has asked for carbons.
-pub(crate) async fn presence_sent(session: &Arc<Session>, is_initial: bool, priority: i64) -> Result<(), StanzaError> {
-    let (was_available, is_available) = {
+async fn update_availability(session: &Arc<Session>) -> Result<(), StanzaError> {
+    let change = {
         let state = session.messages.lock();
-        (state.is_available, priority >= 0 || state.has_carbons)
+        let is_available = state.priority.is_some_and(|priority| priority >= 0 || state.has_carbons);
+        (state.is_available, is_available)
     };
-    if !is_available {
-        became_unavailable(session);
-    } else if is_initial || !was_available {
-        became_available(session).await?;
+    match change {
+        (false, true) => became_available(session).await?,
+        (true, false) => hold_direct_messages(&mut session.messages.lock()),
+        _ => {}
     }
     Ok(())
 }
@@ -145,8 +153,13 @@ async fn catch_up_receipts(session: &Session) {
 /// Direct messages wait for the client's next presence.
 pub(crate) fn became_unavailable(session: &Session) {
     let mut state = session.messages.lock();
-    state.is_available = false;
+    state.priority = None;
     state.typing.stop_own();
+    hold_direct_messages(&mut state);
+}
+
+fn hold_direct_messages(state: &mut State) {
+    state.is_available = false;
     state.streams.iter_mut().filter(|(id, _)| id.direct_users().is_some()).for_each(|(_, it)| it.is_live = false);
 }
 

@@ -21,6 +21,9 @@ const SENDS_TIMEOUT_MS: u64 = 5_000;
 
 #[derive(Debug, Default)]
 pub(crate) struct State {
+    /// The priority of the client's presence; `None` while it is unavailable.
+    pub(super) priority: Option<i64>,
+    /// The client gets direct messages.
     pub(super) is_available: bool,
     pub(super) has_carbons: bool,
     /// The streams of all conversations that existed at sign-in have started.
