@@ -15,11 +15,11 @@ use std::{
 use serde_json::{Value, json};
 use stentor_client::{Client, ClientError, ConversationId, Create, Incoming, Message, UserId};
 use stentor_engine::placement::{SlotMap, plan};
-use stentor_proto::ids::{PlacementVersion, ReplicaId};
+use stentor_proto::ids::{PlacementVersion, ReplicaId, Seq};
 use tokio::task::JoinSet;
 
 use crate::support::{
-    eventually,
+    DEADLINE, eventually,
     processes::{APP, Processes},
     stentor, wait_until,
 };
@@ -295,6 +295,42 @@ async fn two_of_three_brokers_are_lost_with_messages_that_the_survivor_lacks() {
     load.conversations.push("late".into());
     assert!(load.check(&cluster, &plan).await > 0, "the test has lost nothing");
     cluster.run(&["admin", "verify"], b"").well();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_device_with_a_lost_message_resumes_before_the_conversation_has_a_new_one() {
+    const LOST: &[&str] = &["broker-2", "broker-3"];
+    let cluster = Processes::up(1, SHARDS);
+    cluster.run_line("conversation create --id quiet --kind group --user ann --participant bob").well();
+    wait_until("all brokers have it", || cluster.run_line("admin verify").code == 0);
+    cluster.node("kill", "broker-1");
+    let say = |text: &str| {
+        cluster.run_line(&format!("send quiet {text} --user ann --json")).well().rows()[0]["seq"].as_u64().unwrap()
+    };
+    let lost = say("lost");
+    destroy(&cluster, LOST);
+    let survivor = start(&cluster, "broker-1");
+    planned(&cluster, LOST);
+    rescue(&cluster, LOST, &[]);
+    abandon(survivor);
+
+    let quiet = ConversationId::new("quiet").unwrap();
+    for (device, cursor, is_followed) in [("stray", 1 << 52, false), ("desk", lost, true)] {
+        let bob = cluster
+            .client("bob", device)
+            .subscribe(&quiet, stentor_client::From::Seq(Seq(cursor)))
+            .connect()
+            .await
+            .unwrap();
+        loop {
+            match tokio::time::timeout(DEADLINE, bob.next()).await.unwrap().unwrap() {
+                Incoming::State { .. } => assert!(say("new") > lost),
+                Incoming::Event { event, .. } => break assert!(is_followed && event.body == "new", "{event:?}"),
+                ended @ Incoming::Ended { .. } => break assert!(!is_followed, "{ended:?}"),
+                _ => {}
+            }
+        }
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

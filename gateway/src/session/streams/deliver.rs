@@ -137,6 +137,10 @@ impl Session {
     fn start(&mut self, id: u32, mut state: ConversationState) {
         let max_backlog = self.skips().max_backlog;
         let Some(stream) = self.streams.streams.get_mut(&id) else { return };
+        // A conversation moves up to the seq floor only with its next command. The broker's `after_seq` is the seq below that floor.
+        if matches!(stream.from, From::After(Seq(seq)) if state.head < seq && seq <= state.after_seq) {
+            state.head = state.after_seq;
+        }
         let after = match stream.from {
             From::After(seq) if seq.0 > state.head => {
                 let refusal = Reason::CursorBeyondHead.invalid("seq", seq, format!("at most {}", state.head));
