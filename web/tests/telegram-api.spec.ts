@@ -102,6 +102,18 @@ test("messages are sent, edited and deleted, and errors have Telegram's words", 
   await bot("deleteMyCommands");
   expect(await bot("getMyCommands")).toEqual([]);
 
+  await user("Users/Block", { user: "bea_bot" });
+  await until(() => send({})).toMatchObject({ status: 403, description: "Forbidden: bot was blocked by the user" });
+
+  const logs = readdirSync(cluster.dir, { recursive: true, encoding: "utf8" }).filter((name) =>
+    /gateway.*\.log$/.test(name),
+  );
+  expect(logs).not.toEqual([]);
+  for (const log of logs) expect(readFileSync(join(cluster.dir, log), "utf8")).not.toContain(token.split(":")[1]);
+});
+
+test("stopPoll returns the votes, and replaces the buttons or leaves the poll open", async () => {
+  const { bot, chat_id, user, conversation } = await pair(world, "pia");
   const poll = await bot("sendPoll", {
     chat_id,
     question: "Tea?",
@@ -117,15 +129,6 @@ test("messages are sent, edited and deleted, and errors have Telegram's words", 
   const stopped = await bot("stopPoll", { chat_id, message_id: poll.message_id });
   expect(stopped).toMatchObject({ is_closed: true, options: [{ voter_count: 0 }, { voter_count: 1 }] });
   await fails(bot("editMessageReplyMarkup", { chat_id, message_id: poll.message_id }), 400, "message is not modified");
-
-  await user("Users/Block", { user: "bea_bot" });
-  await until(() => send({})).toMatchObject({ status: 403, description: "Forbidden: bot was blocked by the user" });
-
-  const logs = readdirSync(cluster.dir, { recursive: true, encoding: "utf8" }).filter((name) =>
-    /gateway.*\.log$/.test(name),
-  );
-  expect(logs).not.toEqual([]);
-  for (const log of logs) expect(readFileSync(join(cluster.dir, log), "utf8")).not.toContain(token.split(":")[1]);
 });
 
 test("a bot that sends too fast is told when to retry", async () => {

@@ -147,7 +147,7 @@ async fn a_role_is_used_only_with_manage(scene: &Scene) {
     let acts = [
         (
             "Messages/React",
-            json!({ "conversation": "tea", "seq": own, "reaction": "x", "remove": true, "user": "bob" }),
+            json!({ "conversation": "tea", "seq": other, "reaction": "x", "remove": true, "user": "bob" }),
         ),
         ("Messages/Vote", json!({ "conversation": "tea", "seq": poll, "user": "bob" })),
         ("Messages/Delete", json!({ "conversation": "tea", "seq": other })),

@@ -176,7 +176,7 @@ pub(super) async fn stop_poll(call: &Call<'_>) -> Result<Value, Error> {
     // The buttons go first, so that a refusal leaves the poll open. A bot that may not edit can still stop its poll.
     if message.fields != before.fields && !message.poll.as_ref().is_some_and(|poll| poll.ended) {
         match call.api::<messages::Edit>(edit_request(&chat, &message)).await {
-            Err(error) if error.status == 429 || call.params.is_set("reply_markup") => return Err(chat.explain(error)),
+            Err(error) if error.status >= 429 || call.params.is_set("reply_markup") => return Err(chat.explain(error)),
             _ => {}
         }
     }

@@ -58,7 +58,8 @@ pub(crate) async fn iq(session: &Arc<Session>, iq: &Iq<'_>) -> IqResult {
         (ns::MAM, ..) => return archive::iq(session, iq).await,
         (ns::CARBONS, name @ ("enable" | "disable"), Target::Account | Target::Server) if iq.is_set => {
             session.messages.lock().has_carbons = name == "enable";
-            update_availability(session).await?;
+            // A chat that fails is tried again at its next event.
+            let _ = update_availability(session).await;
         }
         (ns::MODERATE, "moderate", Target::Room { conversation, nick: None })
             if iq.is_set && conversation.direct_users().is_none() =>
