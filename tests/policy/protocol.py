@@ -12,7 +12,7 @@ from google.protobuf import descriptor_pb2, descriptor_pool, json_format, messag
 from google.protobuf.descriptor import FieldDescriptor
 from grpc_tools import protoc  # type: ignore[import-untyped]
 from support.cluster import Object
-from websockets.sync.client import connect
+from support.websocket import WebSocket
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -89,7 +89,7 @@ class Device:
     """A session by WebSocket."""
 
     def __init__(self, address: str, tls: ssl.SSLContext, token: str) -> None:
-        self.socket = connect(f"wss://{address}/stentor/1", ssl=tls, proxy=None, max_queue=None, legacy=True)
+        self.socket = WebSocket(f"wss://{address}/stentor/1", ssl=tls, max_queue=None)
         self.buffer, self.send_no = b"", 0
         hello = build("Hello", min_version=1, max_version=1, token=token)
         hello.session_nonce = os.urandom(16)
@@ -106,7 +106,7 @@ class Device:
         wanted = {SERVER_FRAMES[name]: name for name in (*names, "Fatal")}
         while True:
             while len(self.buffer) < (end := 4 + int.from_bytes(self.buffer[:4], "little")):
-                self.buffer += self.socket.recv(60, decode=False)
+                self.buffer += self.socket.recv(60)
             frame, self.buffer = self.buffer[4:end], self.buffer[end:]
             if frame[0] in wanted:
                 message = build(wanted[frame[0]]).FromString(frame[1:])

@@ -20,9 +20,8 @@ BIND = "<bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/>"
 
 def reset(client):
     """Closes with a TCP reset, as a program does that exits with unread input."""
-    connection = client.websocket.socket if client.websocket else client.socket
-    connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
-    client.drop() if client.websocket else connection.close()
+    client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    client.drop() if client.websocket else client.socket.close()
 
 
 def alert(room, text):

@@ -9,8 +9,8 @@ import socket
 import time
 
 import pytest
+from support.websocket import WebSocket
 from websockets.exceptions import InvalidStatus
-from websockets.sync.client import connect as connect_websocket
 from wire import SM, STREAMS, TRANSPORTS, condition
 from world import User, XmppCluster, address, until
 
@@ -242,7 +242,7 @@ def test_websocket_is_found_and_checks_origin_and_subprotocol(cluster):
     assert f"href='{url}'" in cluster.http("GET", "/.well-known/host-meta")[2].decode()
     for options, expected in [({"origin": "https://a.example", "subprotocols": ["xmpp"]}, 403), ({}, 400)]:
         with pytest.raises(InvalidStatus) as refused:
-            connect_websocket(cluster.websocket_url, proxy=None, **options)
+            WebSocket(cluster.websocket_url, **options)
         assert refused.value.response.status_code == expected
 
 

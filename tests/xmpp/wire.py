@@ -13,8 +13,8 @@ import ssl
 import time
 from xml.etree import ElementTree as ET
 
+from support.websocket import WebSocket
 from websockets.exceptions import ConnectionClosed
-from websockets.sync.client import connect as connect_websocket
 
 TIMEOUT_S = float(os.environ.get("XMPP_TIMEOUT", "10"))
 TRANSPORTS = ("starttls", "tls", "websocket")
@@ -69,9 +69,9 @@ class Client:
             self.wrap("xmpp-client")
         elif transport == "websocket":
             context = self.context("http/1.1") if server.websocket_url.startswith("wss") else None
-            self.websocket = connect_websocket(
-                server.websocket_url, sock=self.socket, ssl=context, subprotocols=["xmpp"], max_size=None, proxy=None
-            ).__enter__()
+            self.websocket = WebSocket(
+                server.websocket_url, sock=self.socket.dup(), ssl=context, subprotocols=["xmpp"], max_size=None
+            )
 
     def context(self, alpn=None):
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -247,7 +247,6 @@ class Client:
 
     def drop(self):
         """Cuts the connection without ending the stream."""
-        connection = self.websocket.socket if self.websocket else self.socket
         with contextlib.suppress(OSError):
-            connection.shutdown(socket.SHUT_RDWR)
-        connection.close()
+            self.socket.shutdown(socket.SHUT_RDWR)
+        self.socket.close()
