@@ -22,6 +22,7 @@ POLICY = {
     "fileTypes": ["text/plain"],
     "backendWrittenFields": ["rank"],
 }
+LIMITS = {"botRates": {rate: {"perMinute": 100_000, "burst": 100_000} for rate in ("sends", "calls")}}
 INVOICE = "application/vnd.stentor.invoice+json"
 
 
@@ -48,7 +49,7 @@ class World(Cluster):
         self.admin = Caller(self, "admin", self.file["admin_token"])
         hook = ThreadingHTTPServer(("127.0.0.1", self.port()), Hook)
         Thread(target=hook.serve_forever, daemon=True).start()
-        self.admin("Admin/SetAppConfig", config={"policy": POLICY})
+        self.admin("Admin/SetAppConfig", config={"policy": POLICY, "limits": LIMITS})
         self.admin("Admin/SetSendHook", hook={"url": f"http://127.0.0.1:{hook.server_port}/", "timeoutMs": 3000})
         self.admin("Admin/PutWordFilter", filter={"name": "rude", "words": [BLOCKED, "contact"]})
         self.admin("Admin/PutWordFilter", filter={"name": "mild", "words": [MASKED], "action": "FILTER_ACTION_MASK"})
@@ -59,8 +60,8 @@ class World(Cluster):
     def user(self, name: str, *flags: str) -> Caller:
         return Caller(self, name, self.run("token", "--user", name, "--device", "desk", *flags).strip())
 
-    def bot(self, name: str) -> Caller:
-        scopes = [f"BOT_SCOPE_{scope}" for scope in ("SEND", "RECEIVE", "PAYMENTS")]
+    def bot(self, name: str, *more_scopes: str) -> Caller:
+        scopes = [f"BOT_SCOPE_{scope}" for scope in ("SEND", "RECEIVE", "PAYMENTS", *more_scopes)]
         bot = Caller(self, name, self.admin("Admin/CreateBot", user=name, scopes=scopes)["token"])
         until(lambda: bot.outcome("Bots/GetMe") == "ok", what="the bot's token")
         return bot
