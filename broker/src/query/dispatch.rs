@@ -114,7 +114,7 @@ pub(crate) async fn heads(
     });
     let mut states: Vec<_> = states.collect::<Result<_, _>>()?;
     public::admit_outsiders(hosted, heads, now, &mut states).await?;
-    // The gateway starts a stream beyond the head only up to here: a rescue may have lost the events that a device has.
+    // A rescue may have lost the events that a device has, so its cursor may pass the head up to here.
     let last_lost = hosted.reader.seq_floor(&heads.app).saturating_sub(1);
     states.iter_mut().filter(|state| state.refusal.is_none()).for_each(|state| state.after_seq = last_lost);
     if level < receive::SINCE {

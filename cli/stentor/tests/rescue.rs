@@ -18,10 +18,13 @@ use stentor_engine::placement::{SlotMap, plan};
 use stentor_proto::ids::{PlacementVersion, ReplicaId, Seq};
 use tokio::task::JoinSet;
 
-use crate::support::{
-    DEADLINE, eventually,
-    processes::{APP, Processes},
-    stentor, wait_until,
+use crate::{
+    api::ways::{self, Way},
+    support::{
+        DEADLINE, eventually,
+        processes::{APP, Processes},
+        stentor, wait_until,
+    },
 };
 
 const SHARDS: u32 = 3;
@@ -301,18 +304,26 @@ async fn two_of_three_brokers_are_lost_with_messages_that_the_survivor_lacks() {
 async fn a_device_with_a_lost_message_resumes_before_the_conversation_has_a_new_one() {
     const LOST: &[&str] = &["broker-2", "broker-3"];
     let cluster = Processes::up(1, SHARDS);
-    cluster.run_line("conversation create --id quiet --kind group --user ann --participant bob").well();
+    // A cursor move is a command too, so it has a conversation of its own.
+    for id in ["quiet", "unread"] {
+        cluster.run_line(&format!("conversation create --id {id} --kind group --user ann --participant bob")).well();
+    }
     wait_until("all brokers have it", || cluster.run_line("admin verify").code == 0);
     cluster.node("kill", "broker-1");
-    let say = |text: &str| {
-        cluster.run_line(&format!("send quiet {text} --user ann --json")).well().rows()[0]["seq"].as_u64().unwrap()
+    let say = |id: &str, text: &str| {
+        cluster.run_line(&format!("send {id} {text} --user ann --json")).well().rows()[0]["seq"].as_u64().unwrap()
     };
-    let lost = say("lost");
+    let (lost, unread) = (say("quiet", "lost"), say("unread", "lost"));
     destroy(&cluster, LOST);
     let survivor = start(&cluster, "broker-1");
     planned(&cluster, LOST);
     rescue(&cluster, LOST, &[]);
     abandon(survivor);
+
+    let bob = Way::Http(cluster.channel("gateway-1"), cluster.token("bob", "backend"));
+    let read = |seq: u64| json!([{ "conversation": "unread", "seq": seq.to_string() }]);
+    let moved = ways::until(&bob, "Users/MoveCursors", json!({ "read": read(unread) }), Result::is_ok).await.unwrap();
+    assert_eq!(moved["read"], read(unread - 1), "{moved}");
 
     let quiet = ConversationId::new("quiet").unwrap();
     for (device, cursor, is_followed) in [("stray", 1 << 52, false), ("desk", lost, true)] {
@@ -324,7 +335,7 @@ async fn a_device_with_a_lost_message_resumes_before_the_conversation_has_a_new_
             .unwrap();
         loop {
             match tokio::time::timeout(DEADLINE, bob.next()).await.unwrap().unwrap() {
-                Incoming::State { .. } => assert!(say("new") > lost),
+                Incoming::State { .. } => assert!(say("quiet", "new") > lost),
                 Incoming::Event { event, .. } => break assert!(is_followed && event.body == "new", "{event:?}"),
                 ended @ Incoming::Ended { .. } => break assert!(!is_followed, "{ended:?}"),
                 _ => {}

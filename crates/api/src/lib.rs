@@ -11,6 +11,7 @@ mod audit;
 pub mod card;
 mod cluster;
 pub mod cost;
+pub mod cursor;
 mod feed_hints;
 mod grpc;
 mod handlers;

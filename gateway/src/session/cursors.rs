@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use stentor_api::cursor::move_target;
 use stentor_engine::{
     command,
     effect::Outcome,
@@ -88,16 +89,10 @@ impl Session {
         let mut refused = Vec::new();
         for (kind, conversation, seq) in moves {
             let state = states.iter().find(|state| state.conversation == conversation.as_str());
-            let refusal = match state {
-                Some(v1::ConversationState { refusal: Some(refusal), .. }) => refusal.clone(),
-                Some(state) if seq.0 <= state.head => {
-                    self.note_move(kind, &conversation, seq, now_ms);
-                    continue;
-                }
-                Some(state) => Reason::CursorBeyondHead.invalid("seq", seq, format!("at most {}", state.head)),
-                None => refusal.clone(),
-            };
-            refused.push(refused_cursor(conversation.as_str(), refusal));
+            match state.ok_or_else(|| refusal.clone()).and_then(|state| move_target(state, seq)) {
+                Ok(seq) => self.note_move(kind, &conversation, seq, now_ms),
+                Err(refusal) => refused.push(refused_cursor(conversation.as_str(), refusal)),
+            }
         }
         self.tell_refused(refused);
     }

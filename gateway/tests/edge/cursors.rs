@@ -54,6 +54,18 @@ async fn a_cursor_cannot_pass_the_head() {
 }
 
 #[tokio::test]
+async fn a_move_to_an_event_that_a_rescue_has_lost_stops_at_the_head() {
+    let cluster = Cluster::with_conversation("c", &["ann"], 5).await;
+    cluster.world.script(|script| script.last_lost = 9);
+    let mut ann = cluster.device("ann", "phone").await;
+    ann.send(moved(&[("c", 10)])).await;
+    assert_eq!(ann.cursors_moved().await.refused.len(), 1);
+    ann.send(moved(&[("c", 9)])).await;
+    assert!(ann.cursors_moved().await.refused.is_empty());
+    assert_eq!(cluster.world.delivered("ann", "phone", "c"), Some(5));
+}
+
+#[tokio::test]
 async fn the_cursors_of_a_superseded_session_are_refused_and_end_it() {
     let cluster = Cluster::with_conversation("c", &["ann"], 5).await;
     let mut ann = cluster.device_with("ann", "phone", [1; 16]).await;

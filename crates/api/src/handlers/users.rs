@@ -12,14 +12,14 @@ use stentor_proto::{
     method::users::ListDevices,
     reason::Reason,
     v1::{
-        ConversationState, Cursor, CursorRefused, CursorsMoved, Device, ListDevicesRequest, ListDevicesResponse,
-        ListRequest, MoveCursors, Refusal, RemoveDeviceRequest, RemoveDeviceResponse,
+        Cursor, CursorRefused, CursorsMoved, Device, ListDevicesRequest, ListDevicesResponse, ListRequest, MoveCursors,
+        Refusal, RemoveDeviceRequest, RemoveDeviceResponse,
     },
 };
 use stentor_transport::token::Claims;
 
 use super::{Handlers, conversation_id, user_id};
-use crate::check_new_user;
+use crate::{check_new_user, cursor};
 
 /// The device of callers whose token names none. Backends keep their place in conversations with it.
 const API_DEVICE: &str = "api";
@@ -61,16 +61,13 @@ impl Handlers {
             self.states(claims, "", all.iter().map(|(conversation, ..)| conversation.to_string()).collect()).await?;
         let (mut fine, mut refused) = (Vec::new(), Vec::new());
         for (conversation, seq, of_device) in all {
-            let refusal = match states.get(conversation.as_str()) {
-                Some(ConversationState { refusal: Some(refusal), .. }) => refusal.clone(),
-                Some(state) if seq.0 <= state.head => {
-                    fine.push((conversation, seq, of_device));
-                    continue;
+            let state = states.get(conversation.as_str()).ok_or_else(|| Reason::Internal.refusal());
+            match state.and_then(|state| cursor::move_target(state, seq)) {
+                Ok(seq) => fine.push((conversation, seq, of_device)),
+                Err(refusal) => {
+                    refused.push(CursorRefused { conversation: conversation.to_string(), refusal: Some(refusal) });
                 }
-                Some(state) => Reason::CursorBeyondHead.invalid("seq", seq, format!("at most {}", state.head)),
-                None => Reason::Internal.refusal(),
-            };
-            refused.push(CursorRefused { conversation: conversation.to_string(), refusal: Some(refusal) });
+            }
         }
         Ok((fine, refused))
     }

@@ -4,6 +4,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use hashbrown::HashMap;
+use stentor_api::cursor::is_lost;
 use stentor_engine::{
     access::{screen::Live, sight::Sight},
     conversation::public::NOBODY,
@@ -137,8 +138,7 @@ impl Session {
     fn start(&mut self, id: u32, mut state: ConversationState) {
         let max_backlog = self.skips().max_backlog;
         let Some(stream) = self.streams.streams.get_mut(&id) else { return };
-        // A conversation moves up to the seq floor only with its next command. The broker's `after_seq` is the seq below that floor.
-        if matches!(stream.from, From::After(Seq(seq)) if state.head < seq && seq <= state.after_seq) {
+        if matches!(stream.from, From::After(seq) if is_lost(&state, seq)) {
             state.head = state.after_seq;
         }
         let after = match stream.from {

@@ -31,6 +31,8 @@ pub(crate) struct Script {
     pub(crate) swallow_answers: bool,
     /// Live events get lost, and no beat tells of their heads.
     pub(crate) lose_live: bool,
+    /// The last seq that a rescue may have lost.
+    pub(crate) last_lost: u64,
     /// Sends no beats.
     pub(crate) mute: bool,
     /// Answers reads so late that the test says when: they wait while this is set.

@@ -63,7 +63,7 @@ impl State {
                 state.refusal = Some(Reason::NotAParticipant.refusal());
             }
             Some(found) => {
-                state.head = found.records.len() as u64;
+                (state.head, state.after_seq) = (found.records.len() as u64, self.script.last_lost);
                 if let Some((last, done, _)) = found.sends.get(&(user.into(), device.into())) {
                     (state.last_send_no, state.done_no) = (*last, *done);
                 }
