@@ -29,6 +29,8 @@ test("offsets confirm updates, and allowed_updates lasts", async ({ cluster }) =
   expect(texts(await bot("getUpdates", { offset: a.update_id, limit: "2" }))).toEqual(["a", "b"]);
   expect(texts(await bot("getUpdates", { offset: 987_654_321 }))).toEqual(["a", "b", "c", "d"]);
   expect(texts(await bot("getUpdates", { offset: -2 }))).toEqual(["c", "d"]);
+  for (const invalid of [{ url: "no address" }, { url: cluster.url(), secret_token: "a b" }])
+    await fails(bot("setWebhook", { ...invalid, drop_pending_updates: true }), 400, "Bad Request");
   expect(texts(await bot("getUpdates"))).toEqual(["c", "d"]);
   expect(await bot("deleteWebhook", { drop_pending_updates: true })).toBe(true);
 

@@ -140,8 +140,24 @@ impl Handlers {
     pub async fn set_bot_webhook(
         &self,
         claims: &Claims,
-        mut request: SetBotWebhookRequest,
+        request: SetBotWebhookRequest,
     ) -> Result<v1::SetBotWebhookResponse, Refusal> {
+        if let Some(change) = self.webhook_change(claims, request).await? {
+            // Every change is sent to every node.
+            let payer = Payer { app: &claims.app, user: &claims.user, class: Class::User, device: None };
+            Budget::of_device(&*self.cluster, payer).for_bot().admit(Cost::of(Meter::Creations, 1))?;
+            let version = self.cluster.commit_meta(crate::MetaChange::BotWebhook(change)).await?.version;
+            once_heard(|| (self.cluster.integrations(&claims.app).version >= version).then_some(())).await;
+        }
+        Ok(v1::SetBotWebhookResponse {})
+    }
+
+    /// Validates a request of `Bots/SetWebhook`, and returns what it would change.
+    pub async fn webhook_change(
+        &self,
+        claims: &Claims,
+        mut request: SetBotWebhookRequest,
+    ) -> Result<Option<ChangeBotWebhook>, Refusal> {
         self.bot_of(claims)?;
         let (app, stored) = (&claims.app, self.stored_bot(&claims.app, claims.user.as_str())?);
         let allowed_updates = request.allowed_updates.take().filter(|it| it.types != stored.allowed_updates);
@@ -156,28 +172,22 @@ impl Handlers {
         let keep_webhook = request.keep_url;
         let webhook = Some(request).filter(|request| !request.url.is_empty() && !keep_webhook);
         if (keep_webhook || webhook == stored.webhook) && allowed_updates.is_none() {
-            return Ok(v1::SetBotWebhookResponse {});
+            return Ok(None);
         }
         if let Some(webhook) = &webhook {
             check_webhook(webhook)?;
             self.cluster.services().outbound.check("url", &webhook.url).await?;
         }
-        // Every change is sent to every node.
-        let payer = Payer { app, user: &claims.user, class: Class::User, device: None };
-        Budget::of_device(&*self.cluster, payer).for_bot().admit(Cost::of(Meter::Creations, 1))?;
         let token = self.caller.as_deref().filter(|caller| caller.bot.is_some()).map(Caller::token_digest);
         let token_hash = token.map_or(stored.token_hash, |hash| Bytes::copy_from_slice(hash));
-        let change = ChangeBotWebhook {
+        Ok(Some(ChangeBotWebhook {
             app: app.to_string(),
             user: claims.user.to_string(),
             token_hash,
             webhook,
             allowed_updates,
             keep_webhook,
-        };
-        let version = self.cluster.commit_meta(crate::MetaChange::BotWebhook(change)).await?.version;
-        once_heard(|| (self.cluster.integrations(app).version >= version).then_some(())).await;
-        Ok(v1::SetBotWebhookResponse {})
+        }))
     }
 
     /// Refuses the id of a new bot if it is invalid, or if a person has signed in with it.

@@ -2,11 +2,12 @@
 
 use serde_json::{Value, json};
 use stentor_engine::{
-    bot::{delivery::MAX_CONNECTIONS, scope},
+    bot::{delivery::MAX_CONNECTIONS, methods, scope},
+    rate::Meter,
     text::prefix,
 };
 use stentor_proto::{
-    method::bots,
+    method::{Method, bots},
     reason::Reason,
     v1::{
         AllowedUpdates, BotCommand, BotScope, BotUpdate, GetMeRequest, GetUpdatesRequest, SetBotWebhookRequest,
@@ -128,10 +129,6 @@ pub(super) async fn set_webhook(call: &Call<'_>, url: String) -> Result<Value, E
     let certificate_sha256 = pin.ok_or_else(|| Error::bad("bad webhook: certificate must be in PEM format"))?;
     let given = call.params.number::<u32>("max_connections")?.filter(|it| *it > 0);
     let max_connections = given.unwrap_or(DEFAULT_CONNECTIONS).min(MAX_CONNECTIONS);
-    // The updates go first, or the new webhook would get them.
-    if call.params.flag("drop_pending_updates") {
-        call.api::<bots::GetUpdates>(GetUpdatesRequest { drop_pending: true, ..GetUpdatesRequest::default() }).await?;
-    }
     let telegram = !url.is_empty();
     let secret = if telegram { call.params.text("secret_token") } else { String::new() };
     let request = SetBotWebhookRequest {
@@ -144,7 +141,16 @@ pub(super) async fn set_webhook(call: &Call<'_>, url: String) -> Result<Value, E
         certificate_sha256,
     };
     let denied = format!("bad webhook: {}", Reason::AddressDenied.text());
-    call.api::<bots::SetWebhook>(request).await.map_err(|error| error.or_if(Reason::AddressDenied, 400, &denied))?;
+    let explain = |error: Error| error.or_if(Reason::AddressDenied, 400, &denied);
+    // The updates go before the new webhook would get them, but an invalid request keeps them.
+    if call.params.flag("drop_pending_updates") {
+        call.charge(Meter::Calls)?;
+        methods::admit(&call.bot, bots::SetWebhook::PATH)?;
+        let change = call.handlers.webhook_change(&call.caller.claims, request.clone()).await;
+        change.map_err(|refusal| explain(refusal.into()))?;
+        call.api::<bots::GetUpdates>(GetUpdatesRequest { drop_pending: true, ..GetUpdatesRequest::default() }).await?;
+    }
+    call.api::<bots::SetWebhook>(request).await.map_err(explain)?;
     Ok(true.into())
 }
 
