@@ -74,16 +74,18 @@ impl<'a> Scanner<'a> {
     /// The markup other than a style that begins here, and its length.
     fn element(&self, at: usize, c: char) -> Option<(Markup<'a>, usize)> {
         let (before, rest) = self.source.split_at(at);
-        let is_apart = || {
-            let follows_markup = self.found.last().is_some_and(|(range, _)| range.end == at);
-            follows_markup || !self.is_in_address && !before.ends_with(|it: char| it.is_alphanumeric() || it == c)
-        };
+        let follows_markup = self.found.last().is_some_and(|(range, _)| range.end == at);
+        let is_apart =
+            || follows_markup || !self.is_in_address && !before.ends_with(|it: char| it.is_alphanumeric() || it == c);
         let tag = |(tag, length)| (Markup::Tag(tag), length);
         match c {
             '<' if self.level != Level::Plain => Tag::parse(rest).map(tag),
             '[' if self.level == Level::Markdown && is_apart() => Tag::parse_markdown(rest).map(tag),
             '`' if self.level >= Level::Styles && is_apart() && !before.ends_with('\\') => code(&rest[1..]),
-            ':' if self.level != Level::Tags && is_apart() && !is_line_number(before, &rest[1..]) => {
+            ':' if self.level != Level::Tags
+                && is_apart()
+                && (follows_markup || !is_line_number(before, &rest[1..])) =>
+            {
                 shortcode(&rest[1..]).map(|(emoji, name_bytes)| (Markup::Emoji(emoji), name_bytes + 2))
             }
             '@' if self.links_names && self.level >= Level::Emoji && is_apart() => {

@@ -72,6 +72,7 @@ fn markup_counts_as_templates_write_it() {
         ("<https://e.org|load > 5 -> 6> <https://e.org|a > b <https://e.org| >", "load > 5 -> 6 a  b https://e.org"),
         ("<|b> <s3://a|c> <<https://e.org|d>>", "b c (s3://a) <d>"),
         ("<@U1|ann> <!subteam^S1> <!date^1^{date}|May> <!here|here>", "@ann @S1 May @here"),
+        ("<@ann>:100: <https://e.org|a>:100:", "@ann💯 a💯"),
         ("a```b```c", "a\nb\nc"),
     ] {
         assert_eq!(converted(source, Level::Styles).body, expected);
