@@ -123,8 +123,8 @@ impl ShardState {
         }
         let slots = slots.start..progress.end_slot;
         if let Some(row) = row.filter(|_| !is_indexing) {
-            cache.tasks = task_index::open(db, shard, &slots, &row)?;
-            conversation_index::open(db, shard, &slots, &row)?;
+            cache.tasks = task_index::open(db, shard, &slots, &row, &|| false)?;
+            conversation_index::open(db, shard, &slots, &row, &|| false)?;
         }
         cache.bounds = Bounds { slots, was_split: !progress.splits.is_empty(), pending: None };
         Ok(Self { cache, progress, is_mid_entry: false, is_indexing, stopped: None })

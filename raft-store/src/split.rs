@@ -156,6 +156,9 @@ async fn inherited_feeds(
 
 /// Rebuilds both indexes in the background for the checkpoint `row`. `is_indexing` must be set: it holds back checkpoints
 /// and the readers of the indexes, but not `apply`.
+///
+/// The next split cancels the rebuild, since it discards the indexes and its child waits for a majority. The leader proposes
+/// it after its own rebuild, which can end long before a follower's.
 pub(crate) fn index(
     core: Arc<ShardCore>,
     parts: Parts,
@@ -164,13 +167,14 @@ pub(crate) fn index(
 ) -> Result<(), StoreError> {
     let (exec, failing) = (parts.disk.exec(), parts.clone());
     let slots = core.slots().start..row.end_slot as u16;
-    let rebuild = move |shard, db: &Db| {
-        conversation_index::open(db, shard, &slots, &row)?;
-        task_index::open(db, shard, &slots, &row)
+    let rebuild = move |core: &ShardCore, db: &Db| {
+        let is_cancelled = || core.state.lock().cache.bounds.pending.is_some();
+        conversation_index::open(db, core.shard, &slots, &row, &is_cancelled)?;
+        task_index::open(db, core.shard, &slots, &row, &is_cancelled)
     };
     let work = async move {
         let _open = open;
-        let rebuilt = rebuild(core.shard, &parts.state_db);
+        let rebuilt = rebuild(&core, &parts.state_db);
         let rebuilt = rebuilt.map_err(|error| parts.refused(core.shard, "rebuilding the indexes", error));
         let mut state = core.state.lock();
         match rebuilt {

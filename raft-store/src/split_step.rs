@@ -19,7 +19,7 @@ pub enum SplitStep {
     Elected,
     /// Its placement lists the child.
     Finished,
-    /// It has rebuilt the indexes of the parent or the child.
+    /// It has rebuilt the indexes of the parent or the child, or the next split has cancelled that.
     Indexed,
 }
 

@@ -141,10 +141,16 @@ pub(crate) fn remove(shard: ShardId, batch: &mut Batch) {
 }
 
 /// Opens the index of a replica whose rows are those of the checkpoint `applied`.
-pub(crate) fn open(db: &Db, shard: ShardId, slots: &Range<u16>, applied: &AppliedRow) -> Result<Summary, DbError> {
+pub(crate) fn open(
+    db: &Db,
+    shard: ShardId,
+    slots: &Range<u16>,
+    applied: &AppliedRow,
+    is_cancelled: &dyn Fn() -> bool,
+) -> Result<Summary, DbError> {
     let backlog = match read_summary(db, shard)? {
         Some((position, counts)) if position == [applied.term, applied.index] => counts,
-        _ => rebuild(db, shard, slots, applied)?,
+        _ => rebuild(db, shard, slots, applied, is_cancelled)?,
     };
     let (mut summary, snapshot) = (Summary { backlog, ..Summary::default() }, db.snapshot());
     for (kind, first) in TaskKind::ALL.into_iter().zip(&mut summary.first) {
@@ -156,14 +162,23 @@ pub(crate) fn open(db: &Db, shard: ShardId, slots: &Range<u16>, applied: &Applie
     Ok(summary)
 }
 
-/// The summary is removed first and written last, so an interrupted rebuild is repeated.
-fn rebuild(db: &Db, shard: ShardId, slots: &Range<u16>, applied: &AppliedRow) -> Result<Counts, DbError> {
+/// The summary is removed first and written last, so an interrupted or cancelled rebuild is repeated.
+fn rebuild(
+    db: &Db,
+    shard: ShardId,
+    slots: &Range<u16>,
+    applied: &AppliedRow,
+    is_cancelled: &dyn Fn() -> bool,
+) -> Result<Counts, DbError> {
     let (mut counts, mut batch, mut bytes) = (Counts::default(), db.batch(), 0);
     remove(shard, &mut batch);
     let (from, end) = key_range(slots);
     let mut rows = db.iter(KeyRange::new(from, end).once());
     rows.seek_to_first();
     while let Some((key, value)) = rows.item() {
+        if is_cancelled() {
+            return Ok(counts);
+        }
         if let Some(next) = task::seek_from(key) {
             rows.seek(next);
             continue;
@@ -199,8 +214,9 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let db = Db::Rocks(Rocks::new(rocksdb::DB::open_default(dir.path()).unwrap()));
         let [early, late] = [10, 20].map(|at_ms| Entity::conversation("app", "tea").due(at_ms, 1));
-        let timers = |index| {
-            let summary = open(&db, ShardId(1), &(0..16_384), &AppliedRow { index, ..AppliedRow::default() }).unwrap();
+        let timers = |index, is_cancelled| {
+            let applied = AppliedRow { index, ..AppliedRow::default() };
+            let summary = open(&db, ShardId(1), &(0..16_384), &applied, &|| is_cancelled).unwrap();
             let kind = TaskKind::Timer as usize;
             (summary.backlog[kind], summary.first[kind].as_ref().map(|task| task.due_ms))
         };
@@ -211,9 +227,10 @@ mod tests {
             db.write(batch).unwrap();
         };
         replace(&late, &early);
-        assert_eq!(timers(1), (1, Some(10)));
+        assert_eq!(timers(1, false), (1, Some(10)));
         replace(&early, &late);
-        assert_eq!(timers(1), (1, Some(10)), "an index of the same checkpoint is not rebuilt");
-        assert_eq!(timers(2), (1, Some(20)));
+        assert_eq!(timers(1, false), (1, Some(10)), "an index of the same checkpoint is not rebuilt");
+        assert_eq!(timers(2, true).0, 0, "a cancelled rebuild reads no row");
+        assert_eq!(timers(2, false), (1, Some(20)));
     }
 }

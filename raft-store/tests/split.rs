@@ -27,6 +27,7 @@ use crate::{
 
 on_both!(
     each_half_has_its_rows_and_indexes,
+    a_split_during_the_rebuild_of_the_indexes_leaves_all_parts_whole,
     a_later_snapshot_frees_the_slots_of_the_child,
     an_earlier_snapshot_is_refused_by_a_replica_without_its_slots,
     a_removed_parent_leaves_its_child_whole,
@@ -113,6 +114,24 @@ async fn each_half_has_its_rows_and_indexes(place: fn() -> Place) {
     // Neither the order nor an old placement matters.
     assert_half(&Replica::open(&store, CHILD.0, SLOT..slots_of(1).end).await).await;
     assert_half(&Replica::open(&store, 1, slots_of(1)).await).await;
+    store.close().await;
+}
+
+async fn a_split_during_the_rebuild_of_the_indexes_leaves_all_parts_whole(place: fn() -> Place) {
+    let (place, second) = (place(), Split { child: 10, slot: (SLOT / 2).into() });
+    let store = place.open();
+    let mut parent = before_split(&store, CHILD.0).await;
+    let mut bundle = Builder::new();
+    bundle.push(&command::encode(&split::split(second)));
+    let payload = EntryPayload::Normal(BundleBytes::new(bundle.finish(apply::LEVEL, StampMs(1_001 + AT))));
+    let entry = RaftLogEntry { log_id: log_id(1, AT + 1), payload };
+    parent.append(vec![entry.clone()]).await;
+    parent.apply(vec![split_entry(CHILD.0), entry]).await;
+    assert_eq!(parent.shard.reader.slots(), 0..SLOT / 2);
+    assert_half(&parent).await;
+    for id in [CHILD, ShardId(second.child)] {
+        assert_half(&Replica { id, shard: store.child(id).await.unwrap(), term: 1 }).await;
+    }
     store.close().await;
 }
 

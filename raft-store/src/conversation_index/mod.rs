@@ -174,8 +174,14 @@ pub(crate) fn remove(shard: ShardId, batch: &mut Batch) {
 }
 
 /// Rebuilds the index unless it belongs to the checkpoint `applied`. The summary is removed first and written last, so an
-/// interrupted rebuild is repeated.
-pub(crate) fn open(db: &Db, shard: ShardId, slots: &Range<u16>, applied: &AppliedRow) -> Result<(), DbError> {
+/// interrupted rebuild is repeated. Once `is_cancelled` holds, it must stay so, and the index remains incomplete.
+pub(crate) fn open(
+    db: &Db,
+    shard: ShardId,
+    slots: &Range<u16>,
+    applied: &AppliedRow,
+    is_cancelled: &dyn Fn() -> bool,
+) -> Result<(), DbError> {
     let key = disk_key(SUMMARY_AREA, shard, &[]);
     if let Some(value) = db.get(&key)?
         && logkey::unseal(&key, &value).map_err(DbError::Corrupt)? == summary(applied)
@@ -184,7 +190,7 @@ pub(crate) fn open(db: &Db, shard: ShardId, slots: &Range<u16>, applied: &Applie
     }
     let (mut batch, mut bytes) = (db.batch(), 0);
     remove(shard, &mut batch);
-    derive(&db.snapshot(), slots, |entry, value| {
+    derive(&db.snapshot(), slots, is_cancelled, |entry, value| {
         put(&mut batch, &disk_key(ENTRY_AREA, shard, entry), value);
         bytes += entry.len() + value.len();
         if bytes >= REBUILD_BATCH_BYTES {
@@ -193,7 +199,9 @@ pub(crate) fn open(db: &Db, shard: ShardId, slots: &Range<u16>, applied: &Applie
         }
         Ok(())
     })?;
-    put(&mut batch, &key, &summary(applied));
+    if !is_cancelled() {
+        put(&mut batch, &key, &summary(applied));
+    }
     db.write(batch)
 }
 
@@ -201,7 +209,7 @@ pub(crate) fn open(db: &Db, shard: ShardId, slots: &Range<u16>, applied: &Applie
 pub(crate) fn matches_rows(snapshot: &Snapshot<'_>, shard: ShardId, slots: &Range<u16>) -> Result<bool, DbError> {
     let hash = |entry: &[u8], value: &[u8]| FixedState::default().hash_one((entry, value));
     let mut sum = 0u64;
-    derive(snapshot, slots, |entry, value| {
+    derive(snapshot, slots, &|| false, |entry, value| {
         sum = sum.wrapping_add(hash(entry, value));
         Ok(())
     })?;
@@ -216,13 +224,16 @@ pub(crate) fn matches_rows(snapshot: &Snapshot<'_>, shard: ShardId, slots: &Rang
 fn derive(
     snapshot: &Snapshot<'_>,
     slots: &Range<u16>,
+    is_cancelled: &dyn Fn() -> bool,
     mut emit: impl FnMut(&[u8], &[u8]) -> Result<(), DbError>,
 ) -> Result<(), DbError> {
     let ((from, end), layer) = (key_range(slots), Layer::default());
     let view = View { snapshot, layer: &layer };
     let mut rows = snapshot.iter(KeyRange::new(from, end).once());
     rows.seek_to_first();
-    while let Some((key, value)) = rows.item() {
+    while let Some((key, value)) = rows.item()
+        && !is_cancelled()
+    {
         let bad_key = || DbError::Corrupt(format!("{:?} is not the key of a row", RowKey::from_bytes(key)));
         let parts = Parts::of(key).ok_or_else(bad_key)?;
         if let Some((app, user)) = directory::user_of(&parts) {
@@ -295,10 +306,11 @@ mod tests {
             (tea.ban("dan"), BanRow::default().into()),
             (tea.applicant("eve"), ApplicantRow::default().into()),
         ];
-        let open_at = |index| {
-            open(&db, shard, &slots, &AppliedRow { index, ..AppliedRow::default() }).unwrap();
+        let rebuild = |index, is_cancelled| {
+            open(&db, shard, &slots, &AppliedRow { index, ..AppliedRow::default() }, &|| is_cancelled).unwrap();
             matches_rows(&db.snapshot(), shard, &slots).unwrap()
         };
+        let open_at = |index| rebuild(index, false);
         let count = |prefix: Vec<u8>| {
             let mut count = 0;
             let visit = |_: &[u8], _: &[u8]| {
@@ -314,7 +326,7 @@ mod tests {
         rows.iter().for_each(|(key, row)| batch.put(key.as_bytes(), row.encode(key)));
         db.write(batch).unwrap();
         assert!(!open_at(1), "an index of the same checkpoint is not rebuilt");
-        assert!(open_at(2));
+        assert!(!rebuild(2, true) && open_at(2), "a cancelled rebuild is repeated");
         assert_eq!((counts(), count(keys::directory(b"app", b""))), ([1; 5], 1));
         assert_eq!(count(vec![keys::CLIENT_IDS]), 1);
         let mut batch = db.batch();

@@ -201,7 +201,7 @@ mod tests {
             batch.put(key.as_bytes(), Row::from(ProfileRow { profile }).encode(&key));
         }
         db.write(batch).unwrap();
-        conversation_index::open(&db, ShardId(1), &(0..16_384), &AppliedRow::default()).unwrap();
+        conversation_index::open(&db, ShardId(1), &(0..16_384), &AppliedRow::default(), &|| false).unwrap();
         let (snapshot, changed) = (db.snapshot(), BTreeMap::new());
         let search = |query: &str, max_rounds: usize| {
             let searcher =
