@@ -13,7 +13,7 @@
 name: stentor
 
 x-node: &node
-  image: ${STENTOR_IMAGE:-stentor:0.3.0}
+  image: ${STENTOR_IMAGE:-stentor:0.4.0}
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]

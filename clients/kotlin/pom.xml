@@ -4,7 +4,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>stentor</groupId>
   <artifactId>stentor-client</artifactId>
-  <version>0.3.0</version>
+  <version>0.4.0</version>
   <name>Stentor client</name>
   <description>The device SDK of Stentor for Kotlin</description>
   <licenses>

@@ -1,5 +1,5 @@
 # The image of Stentor, built from the project's root:
-#   docker buildx build --file deploy/image/Dockerfile --platform linux/amd64,linux/arm64 --tag stentor:0.3.0 .
+#   docker buildx build --file deploy/image/Dockerfile --platform linux/amd64,linux/arm64 --tag stentor:0.4.0 .
 ARG BASE=rust:1.100-bookworm
 FROM ${BASE} AS build
 # A folder in the build context that `build.py BINARY --folder` has written. Nothing is compiled then, and BASE needs only

@@ -136,7 +136,7 @@ def archive(folder: Path, name: str, target: Path) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("binary", type=Path, help="the `stentor` that `make build` prints")
-    parser.add_argument("name", nargs="?", help="the image's name and tag, for example stentor:0.3.0")
+    parser.add_argument("name", nargs="?", help="the image's name and tag, for example stentor:0.4.0")
     parser.add_argument("archive", nargs="?", type=Path, help="where the image is written, for `docker load`")
     parser.add_argument("--folder", type=Path, help="write the image's root folder here instead")
     parser.add_argument("--test", action="store_true", help="also take libraries from outside Debian, as `make dev` links")
