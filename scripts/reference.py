@@ -195,10 +195,7 @@ def errors() -> Iterator[str]:
         rows.append((f"`{reason}`", number, *codes[reason], "yes" if retryable == "true" else "no", prose(text)))
     yield "# Refusal reasons"
     yield "Names and numbers are final. The [API guide](../sdks/api.md#errors) has the format of an error."
-    yield (
-        "The limits on revocations, suspensions and sign-outs hold only below "
-        "[apply level 6](../operations/upgrades.md#apply-level)."
-    )
+    yield "No node returns `TOO_MANY_REVOCATIONS`, `TOO_MANY_SUSPENSIONS` or `TOO_MANY_SIGN_OUTS`."
     yield table(("reason", "number", "gRPC code", "HTTP status", "retryable", "meaning"), rows)
 
 

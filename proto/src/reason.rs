@@ -93,7 +93,7 @@ reasons! {
     LegalHold = 47, "LEGAL_HOLD", false, "the conversation is under a legal hold";
     SessionSuperseded = 50, "SESSION_SUPERSEDED", false, "a newer session of this device took over";
     UnknownDevice = 51, "UNKNOWN_DEVICE", false, "there is no such device";
-    TooManyDevices = 52, "TOO_MANY_DEVICES", false, "the user has reached the limit of 512 devices (256 below apply level 4)";
+    TooManyDevices = 52, "TOO_MANY_DEVICES", false, "the user has reached the limit of 512 devices";
     Unauthenticated = 60, "UNAUTHENTICATED", false, "the token is missing, malformed or forged";
     TokenExpired = 61, "TOKEN_EXPIRED", false, "the token has expired";
     WrongApp = 62, "WRONG_APP", false, "the token is for another app";
