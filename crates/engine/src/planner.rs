@@ -190,7 +190,9 @@ pub fn next_leader(
         let leads = *counts.get(led.get(&shard)?)?;
         let replicas = placed.replicas.iter().map(|&id| ReplicaId::from_u64(id));
         let least = replicas.filter_map(|id| Some((*counts.get(&id.broker)?, id))).min()?;
-        (least.0 + 2 <= leads).then_some((Reverse(leads - least.0), shard, least.1))
+        // The least busy candidate can lead more than the leader, who need not be among the candidates.
+        let gap = leads.checked_sub(least.0).filter(|gap| *gap >= 2)?;
+        Some((Reverse(gap), shard, least.1))
     };
     shards.iter().filter_map(better).min().map(|(_, shard, to)| (shard, to))
 }

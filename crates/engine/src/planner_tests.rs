@@ -118,6 +118,29 @@ fn leaders_are_spread_evenly() {
     assert_eq!([count(1), count(2), count(3)], [3, 3, 3]);
 }
 
+proptest! {
+    /// Regions and cordons leave any subset of a shard's replicas as candidates, also one without its leader.
+    #[test]
+    fn leaders_move_only_to_less_busy_candidates(
+        duties in prop::collection::vec(duty(), 1..6),
+        shards in prop::collection::vec((1..7u32, prop::collection::btree_set(1..7u32, 0..4)), 0..12),
+    ) {
+        let brokers: Vec<_> = (1..).zip(duties).map(|(n, duty)| Broker::new(id(n), "", duty)).collect();
+        let mut led: BTreeMap<_, _> = (1..).zip(&shards).map(|(n, it)| (ShardId(n), BrokerId(it.0))).collect();
+        let placed = |(shard, (_, candidates)): (u32, &(u32, BTreeSet<u32>))| {
+            let replicas = candidates.iter().map(|&n| id(n).to_u64()).collect();
+            ShardPlacement { shard, replicas, ..ShardPlacement::default() }
+        };
+        let shards: Vec<_> = (1..).zip(&shards).map(placed).collect();
+        while let Some((shard, to)) = next_leader(&led, &shards, &brokers) {
+            let count = |broker| led.values().filter(|leader| **leader == broker).count();
+            prop_assert!(count(to.broker) + 2 <= count(led[&shard]));
+            prop_assert!(shards[shard.0 as usize - 1].replicas.contains(&to.to_u64()));
+            led.insert(shard, to.broker);
+        }
+    }
+}
+
 const GIB: u64 = 1 << 30;
 
 /// Of shards 1, 2, … and brokers 1, 2, …, in GiB.
