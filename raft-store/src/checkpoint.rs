@@ -1,5 +1,17 @@
 //! Checkpoints: a scheduler picks the shard, one thread writes its frozen rows, and one flusher serves all shards. A
 //! position is durable only after a flush that started after its write returned.
+//!
+//! Writing the state after each entry would store the same hot rows, such as a conversation's head, once per message,
+//! although the Raft log has already made the change durable. So `apply` changes rows only in memory, and a restart
+//! replays the log from the shard's `AppliedRow`. A checkpoint bounds that replay, the dirty rows in memory, and the
+//! log. When `due` picks a shard, its dirty rows are frozen into a `Layer` between two entries, and `apply` goes on
+//! above it. `Writer` puts the layer's rows, its event blocks and the `AppliedRow` into one batch, so that the state on
+//! disk always belongs to one log position.
+//!
+//! The state database has no WAL, which would write everything a second time. A written checkpoint is readable, but a
+//! crash loses it until `Flusher` has flushed the memtables. Purging the log after `Checkpoints::written` could
+//! therefore lose acknowledged events; only `Checkpoints::flushed` permits it. Before the write, in turn, the log must
+//! be synced up to the layer's last entry, or a crash could leave a state that is ahead of its log.
 
 use std::{
     io,

@@ -1,5 +1,18 @@
 //! The WAL thread: one ordered queue for the appends, votes, truncations and purges of all shards. It writes a batch,
 //! fsyncs, updates the side file, and only then runs the callbacks. A failed fsync is never retried.
+//!
+//! Raft may acknowledge an entry or grant a vote only when it is on disk. With a log per shard, a broker would need one
+//! fsync for each active shard, and they would queue at the same disk. All shards therefore share one RocksDB instance
+//! and one group commit: `WalThread` takes whatever has queued up during the previous fsync, and writes it as one
+//! atomic batch. No timer delays a batch. The single queue also keeps each shard's order, so an append never overtakes
+//! the truncation or the vote before it. `Wal::reserve` bounds the queue by operations and bytes, which turns a slow
+//! disk into back-pressure.
+//!
+//! Two shortcuts would lose acknowledged entries. After a failed fsync the kernel may have dropped the dirty pages, so
+//! a retry could succeed without writing them: the first `Failure` fails every later batch, and the broker stops. And
+//! RocksDB's recovery takes some damage at the log's end for a torn write, and drops it silently. Each batch therefore
+//! stores a rising position, which `SyncedFile` repeats after the fsync, so that a start notices a log that has become
+//! shorter.
 
 use std::{
     io,

@@ -1,5 +1,16 @@
 //! Batches a shard's commands into Raft entries and returns the outcomes in order. Its queue is bounded, and it
 //! proposes only with this leader's term and stamps.
+//!
+//! A Raft entry costs an append, a round trip to the followers and an fsync on a majority, however little it holds, so
+//! one entry per command would cap a shard's rate. The obvious cure, closing a batch on a fixed timer, adds that delay
+//! to every message of a quiet shard, and most shards are quiet. `Batch::close` therefore proposes the open bundle at
+//! once if the shard has no entry in flight. Otherwise commands gather until those entries are applied, the bundle
+//! reaches `BUNDLE_CLOSE_BYTES`, or a linger ends that grows with the load of the whole broker. Batches thus grow with
+//! the load, and a lone message waits for no timer. Only deferred commands, such as cursor moves, wait in an idle
+//! shard, to share the entry of the next message.
+//!
+//! Up to `BUNDLES_IN_FLIGHT` bundles are pipelined. An entry's outcomes carry no ids: `answer` divides them among the
+//! callers by position, so each caller must state exactly how many outcomes its command has.
 
 mod deferred;
 mod reply;

@@ -1,6 +1,16 @@
 //! The state machine that streams one conversation to one session: live while events arrive without a gap, otherwise
 //! catching up by reading pages (docs/internals/architecture.md, "Delivery"). It buffers no events and skips no seq: a
 //! dropped event only raises the known head, and is read again later.
+//!
+//! A device must get every seq once and in order, although it may read slowly, and pushes are lost in elections and at
+//! full queues. A queue of events per session would let one slow reader fill the gateway's memory, and would still need
+//! a second path for what was missed. So a push is only a shortcut, and the conversation's history is the queue.
+//! `Delivery` keeps two numbers: the `next` seq and the highest known `head`. `Delivery::live` passes a push on only if
+//! it continues at `next` and the session has room. Otherwise the step is `Next::Hungry`, and the driver calls
+//! `Delivery::pull` and `Delivery::page` until the stream is live again. If the lost push was the last one, no later
+//! push reveals the gap, so the leader's heartbeats carry heads to `Delivery::head`. The driver must register its
+//! interest before it reads the head for `Delivery::start`: in the other order, an event between the two would be
+//! neither pushed nor known.
 
 use stentor_proto::{
     Bytes, Message,

@@ -1,6 +1,13 @@
 //! Parking: the replicas of a stable shard stop ticking. A leader must never rely on a follower that may have voted for
 //! another candidate within the last lease.
 //!
+//! Raft sends heartbeats for each shard and follower. With thousands of mostly quiet shards, they would cost more than
+//! the messages. Merely stopping the timers fails twice: the leader's lease, on which its local reads rely, would
+//! lapse, and no follower would notice a dead leader. Slower heartbeats would lengthen every failover. Parking instead
+//! moves both jobs from the shard to the pair of brokers, whose steady cost does not grow with their shards. `Leads` is
+//! the leader's half and `Follows` the follower's. After `Rules::silence` without a message, a follower wakes the
+//! shards of that leader, and a leader those whose quorum is silent, so that ordinary Raft elections take over.
+//!
 //! With the single heartbeat between two brokers, a leader sends the changes to its list of shards parked at the peer,
 //! and a digest of the whole list. The peer confirms, naming the shards it has woken. A confirmation is valid for one
 //! lease from when the confirmed message was *sent*: the peer neither grants nor requests votes for a shard

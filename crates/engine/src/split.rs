@@ -2,6 +2,15 @@
 //! child gets the upper ones. The meta shard records the intention, an entry in the parent's log divides the slots, and the
 //! meta shard then lists the child.
 //!
+//! At no moment may two shards accept writes for one slot, or both would assign the same seqs. Changing the placement
+//! alone cannot ensure that, since nodes learn of it at different times and commands are in flight. Copying the upper
+//! half to a new Raft group would stop its writes, or chase them, for a time that grows with the data. So `Split` is an
+//! entry in the parent's own log: every replica divides at the same position, and `apply` refuses later commands for
+//! the upper half with `WRONG_SHARD`. Keys begin with their slot, and the child starts on the parent's brokers, so no
+//! conversation or user is copied. The two logs share no transaction. `next_step` therefore derives each step from the
+//! placement and the parent's state, and `Split` and `FinishSplit` are idempotent, so that a new leader continues
+//! wherever the last one stopped.
+//!
 //! A replica that was absent applies the entry later, or gets snapshots of both halves, the parent's first. An empty
 //! one needs a snapshot, since the log's first entries have commands for the other half. The survivor of a rescue from
 //! before the split gets further entries, which create the children that are lost and drop the slots of the others.

@@ -1,6 +1,16 @@
 //! Coordinates a rescue on the broker that got the admin call; `stentor_engine::rescue` plans it. The order matters: all
 //! survivors are fenced before any shard changes, and the meta shard comes last, so that a repeat finds the remaining work.
 //! Only a meta shard with unapplied entries comes first, since they can change the placement.
+//!
+//! A shard that has lost its majority can commit nothing, not even the change of members that would repair it. A rescue
+//! goes around Raft, and gives up the entries that only the lost replicas had. Just declaring a survivor the only voter
+//! would fail in two ways. A lost directory may only be cut off, and could still change the survivors' logs, during the
+//! rescue or after it. And devices may have seen the lost seqs, so they would drop new events under those numbers as
+//! repeats. So every survivor first persists a `Fence` for each lost directory, and `run` plans again from the logs
+//! behind the fences, which are final. The replica with the most complete log then gets a `Takeover`: one append in a
+//! much later term, which makes it the only voter and raises the shard's seq floor above every number that lost entries
+//! can have assigned. `FenceBrokers` finally removes the lost directories from the placement, and ordinary moves
+//! restore the replicas.
 
 mod promotion;
 pub(crate) mod survivor;
