@@ -166,14 +166,8 @@ def compute() -> None:
     resources, shares = zip(*map(size, SIZES.values()), strict=True)
     needed = {label: [rounded(each[label]) for each in resources] for label in resources[0]}
     used = {label: [f"{each[label] * 100:,.0f} %" for each in shares] for label in shares[0]}
-    first: list[str] = []
-    passed: set[str] = set()
-    for each in shares:
-        most, name = max(((share, label) for label, share in each.items() if label not in passed), default=(2, "none"))
-        first.append(name if most > 1 else f"not reached: {name}")
-        passed |= {name} if most > 1 else set()
     text = PAGE.read_text()
-    for title, rows in (("connected devices", needed), ("use of a limit", used | {"**first limit**": first})):
+    for title, rows in (("connected devices", needed), ("use of a limit", used)):
         text, found = re.subn(rf"(?m)^\| {title} \|.*\n(\|.*\n)*", table(title, rows), text)
         if found != 1:
             raise Failure(f"the page has no table `{title}`")
