@@ -1,26 +1,33 @@
-//! Generates the SDK's public protobuf types: the frozen ones of `src/released.rs` and the non-exhaustive ones of
-//! `src/rpc.rs`. The SDK never exports a type of `stentor-proto`, because a new field there would break programs.
+//! Generates the SDK's public protobuf types, `src/rpc.rs`. They are a non-exhaustive copy of those of `stentor-proto`, so
+//! that a new field breaks no program.
 
 use std::{collections::BTreeSet, env, error::Error, fs, path::PathBuf};
 
 use protox::prost_reflect::{DescriptorPool, Kind, MessageDescriptor};
 use tonic_prost_build::Config;
 
-/// The fields of released types that are boxed, as they are in `stentor-proto`.
-const BOXED: [&str; 2] = ["released.Conversation.details", "released.Conversation.permissions"];
+/// The types that the crate's root exports too. Each message that one of them contains must be listed.
+const AT_ROOT: &str = "AccessChange Applicant Ban Conversation ConversationKind ConversationView CreateLinkResponse Details \
+    EntityKind EventKind ExplainResponse Explanation HiddenReason JoinLink JoinResponse ListApplicantsResponse \
+    ListBansResponse ListBlockedResponse ListParticipantsResponse ListResponse Participant Permission Permissions \
+    PollResult PresenceState Profile Reaction ReceiptCount ReceivedPosition Refusal Restriction Role ScheduledMessage \
+    SeqRange TextEntity UserPresence UserProfile";
 
 fn main() -> Result<(), Box<dyn Error>> {
-    println!("cargo:rerun-if-changed=released\ncargo:rerun-if-changed=../proto/proto/stentor/v1");
+    println!("cargo:rerun-if-changed=../proto/proto/stentor/v1");
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("no OUT_DIR")?);
     let mut config = Config::new();
     config.bytes(["."]).btree_map(["."]).type_attribute(".stentor.v1", "#[non_exhaustive]");
-    BOXED.iter().for_each(|field| _ = config.boxed(format!(".{field}")));
-    let files =
-        protox::compile(["types.proto", "reasons.proto", "stentor/v1/api.proto"], ["released", "../proto/proto"])?;
+    let files = protox::compile(["stentor/v1/api.proto"], ["../proto/proto"])?;
     let pool = DescriptorPool::from_file_descriptor_set(files.clone())?;
-    fs::write(out.join("conversions.rs"), conversions(&pool))?;
 
-    let (mut methods, mut used) = (String::new(), BTreeSet::new());
+    let (mut conversions, mut methods, mut used) = (String::new(), String::new(), BTreeSet::new());
+    for name in AT_ROOT.split_whitespace() {
+        let message = pool.get_message_by_name(&format!("stentor.v1.{name}"));
+        message.iter().for_each(|message| collect(message, &mut used));
+        conversions += &message.map_or_else(|| format!("convert!(enum {name});\n"), |message| conversion(&message));
+    }
+    fs::write(out.join("conversions.rs"), conversions)?;
     for service in pool.services().filter(|service| service.name() != "Admin") {
         let module = service.name().to_lowercase();
         methods += &format!("pub use stentor_proto::method::{module};\n");
@@ -47,28 +54,12 @@ fn collect(message: &MessageDescriptor, used: &mut BTreeSet<String>) {
     }
 }
 
-/// A `convert!` call for each released type, and the list of released reasons.
-fn conversions(pool: &DescriptorPool) -> String {
-    let mut code = String::new();
-    for message in pool.all_messages().filter(|it| it.package_name() == "released" && !it.is_map_entry()) {
-        let fields = message.fields().map(|field| match field.kind() {
-            Kind::Message(_) if field.is_list() => format!("{}: list,", field.name()),
-            Kind::Message(_) if BOXED.contains(&field.full_name()) => format!("{}: boxed,", field.name()),
-            Kind::Message(_) if !field.is_map() => format!("{}: optional,", field.name()),
-            _ => format!("{}: identity,", field.name()),
-        });
-        code += &format!("convert!(struct {} {{ {} }});\n", message.name(), fields.collect::<String>());
-    }
-    for released in pool.all_enums().filter(|it| it.package_name() == "released") {
-        let values = released.values().map(|value| format!("Reason::{},", upper_camel(value.name())));
-        code += &match released.name() {
-            "Reason" => format!("const REASONS: &[Reason] = &[{}];\n", values.collect::<String>()),
-            name => format!("convert!(enum {name});\n"),
-        };
-    }
-    code
-}
-
-fn upper_camel(name: &str) -> String {
-    name.split('_').map(|word| word[..1].to_owned() + &word[1..].to_lowercase()).collect()
+/// The `convert!` call of `src/convert.rs` for a message.
+fn conversion(message: &MessageDescriptor) -> String {
+    let fields = message.fields().map(|field| match field.kind() {
+        Kind::Message(_) if field.is_list() => format!("{}: list,", field.name()),
+        Kind::Message(_) if !field.is_map() => format!("{}: optional,", field.name()),
+        _ => format!("{}: identity,", field.name()),
+    });
+    format!("convert!(struct {} {{ {} }});\n", message.name(), fields.collect::<String>())
 }

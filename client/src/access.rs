@@ -9,8 +9,8 @@ use stentor_proto::{
 
 use crate::{
     Client, ConversationId, Create, CreateLinkResponse, ExplainResponse, JoinLink, JoinResponse,
-    ListApplicantsResponse, ListBansResponse, Permissions, Sent, Seq, UserId, Version, content::Content, error::Result,
-    released::list, rpc::default,
+    ListApplicantsResponse, ListBansResponse, Permissions, Sent, Seq, UserId, Version, content::Content, convert::list,
+    error::Result, rpc::default,
 };
 
 /// The settings of a new join link.

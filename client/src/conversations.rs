@@ -11,8 +11,8 @@ use stentor_proto::{
 
 use crate::{
     About, Client, ClientError, ClientId, Conversation, ConversationId, ConversationKind, Details, Event, Hidden,
-    ListParticipantsResponse, ListResponse, Reason, Related, Role, SendNo, Seq, UserId, Version, error::Result,
-    released::list, rpc::default, users::strings,
+    ListParticipantsResponse, ListResponse, Reason, Related, Role, SendNo, Seq, UserId, Version, convert::list,
+    error::Result, rpc::default, users::strings,
 };
 
 /// Selects a page of a conversation's history.
@@ -154,7 +154,7 @@ impl Client {
     /// Reads a page of at most 100 replies to the event `of`.
     pub async fn thread(&self, conversation: &ConversationId, of: Seq, which: History) -> Result<HistoryPage> {
         if of == Seq(0) {
-            return Err(ClientError::Refused(Reason::UnknownEvent.refusal()));
+            return Err(ClientError::Refused(Reason::UnknownEvent.refusal().into()));
         }
         let page = self.read_page(conversation, of.0, which).await?;
         // A gateway of the first release ignores `thread` and returns all events.

@@ -1,5 +1,5 @@
-//! Custom fields, files, silent messages and system messages. The released message and event types cannot gain fields, so these
-//! are sent as [`Extras`] and read through methods of [`Event`].
+//! Custom fields, files, silent messages and system messages. [`Message`](crate::Message) and [`Event`] are exhaustive and cannot
+//! gain fields, so these are sent as [`Extras`] and read through methods of [`Event`].
 
 use std::collections::BTreeMap;
 

@@ -27,7 +27,7 @@
 //! - **Screens** show a [`Timeline`], which joins history and live events and applies edits, reactions and votes.
 //! - **Files** are uploaded and downloaded through [`Client::transfers`]; see [`files`].
 //! - **Backends** follow all events of an app through [`Builder::feed`]; see [`feed`].
-//! - **Other methods**, and fields added after release 0.2, are available through [`Client::call`] and [`rpc`].
+//! - **Other methods** are available through [`Client::call`] and [`rpc`].
 
 #![forbid(unsafe_code)]
 #![allow(clippy::needless_update, reason = "protocol messages gain fields")]
@@ -39,6 +39,7 @@ mod connection;
 mod contacts;
 pub mod content;
 mod conversations;
+mod convert;
 mod cursors;
 mod dial;
 mod driver;
@@ -57,7 +58,6 @@ mod message;
 mod people;
 mod push;
 mod relations;
-mod released;
 mod reports;
 mod retries;
 pub mod rpc;
@@ -76,6 +76,7 @@ pub use builder::Builder;
 pub use client::{Client, SendHandle};
 pub use connection::Connection;
 pub use conversations::{Create, Created, History, HistoryPage, Item, ParticipantChanged, SendState};
+pub use convert::*;
 pub use cursors::{Change, CursorStore, FileCursors, Identity, MemoryCursors, StoreError};
 pub use erasure::Erasure;
 pub use error::ClientError;
@@ -83,13 +84,13 @@ pub use extras::Extras;
 pub use inbox::{FilteredPage, HistoryFilter};
 pub use incoming::{From, Incoming};
 pub use message::{About, Event, Hidden, Message, Related, SendOptions, Sent, Signal, Text};
-pub use released::*;
 pub use rtc::CallOptions;
 pub use signals::SignalOptions;
 pub use stentor_engine::session::client::{Backoff, Full};
 pub use stentor_proto::ids::{
     AppId, ClientId, ConversationId, DeviceId, Epoch, SendNo, Seq, SessionNo, StampMs, UserId, Version,
 };
+pub use stentor_proto::reason::Reason;
 pub use stentor_transport::{Host, tls::ClientTls};
 pub use timeline::{Timeline, TimelineOptions};
 pub use users::{Status, View};

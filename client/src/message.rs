@@ -12,8 +12,9 @@ use stentor_proto::{
 
 use crate::{
     AccessChange, ConversationKind, Details, Erasure, EventKind, Extras, HiddenReason, PollResult, Reaction, Role,
-    TextEntity, extras,
-    released::list,
+    TextEntity,
+    convert::list,
+    extras,
     rpc::{CallChange, CardChange},
 };
 

@@ -8,8 +8,8 @@ use stentor_proto::{
 
 use crate::{
     Client, ClientError, ConversationId, Message, ReceiptCount, ScheduledMessage, Seq, TextEntity,
+    convert::list,
     error::Result,
-    released::list,
     rpc::{ListReactionsRequest, ListReactionsResponse, default},
 };
 

@@ -1,4 +1,4 @@
-//! Calls any unary method of the API on the device's connection, with the messages of the current protocol.
+//! Calls any unary method of the API on the device's connection.
 //!
 //! Each service is a module with a marker type per method. The messages are `#[non_exhaustive]`, because later releases
 //! add fields: start from `default()` and assign the fields that you need.

@@ -11,8 +11,8 @@ use crate::{
     Client, ClientError, ConversationId, DeviceId, ListBlockedResponse, PresenceState, Profile, Seq, UserId,
     UserPresence, UserProfile,
     access::ms,
+    convert::list,
     error::Result,
-    released::list,
     rpc::{self, default},
     shared::Command,
 };

@@ -13,6 +13,7 @@ macro_rules! reasons {
         /// Why something was refused.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
         #[repr(u32)]
+        #[non_exhaustive]
         pub enum Reason { $($(#[$doc])* #[doc = $text] $name = $number,)* }
 
         impl Reason {

@@ -97,7 +97,9 @@ impl<'a> Background<'a> {
         let (kept, expiring) = (group("kept").await?, group("expiring").await?);
         let files = Files::new(cluster, group("files").await?);
         let retention_ms = Some(LIFETIME.as_millis() as u64);
-        owner.update(&expiring, Details { retention_ms, ..Details::default() }, None).await?;
+        let mut details = Details::default();
+        details.retention_ms = retention_ms;
+        owner.update(&expiring, details, None).await?;
         let blockers = PAIRS.into_iter().enumerate().map(async |(n, (blocker, other))| {
             let client = connect(cluster, blocker, n).await?;
             client.create_conversation(Create::direct(user(other))).await.map(|_| client)

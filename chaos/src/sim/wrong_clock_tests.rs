@@ -28,7 +28,8 @@ impl Chat {
         let groups: Vec<_> = (0..12).map(|n| ConversationId::new(format!("group-{n}")).unwrap()).collect();
         for group in &groups {
             client.create_conversation(Create::group([user("bob")]).id(group.clone())).await.unwrap();
-            let details = Details { retention_ms: Some(30 * DAY_MS as u64), ..Details::default() };
+            let mut details = Details::default();
+            details.retention_ms = Some(30 * DAY_MS as u64);
             client.update(group, details, None).await.unwrap();
             client.schedule(group, Message::text("scheduled"), cluster.wall_ms() + 20 * DAY_MS as u64).await.unwrap();
         }

@@ -361,11 +361,11 @@ fn access_done(changed: &AccessChange, subject: &str) -> String {
         (_, Some(_)) if changed.revoked => "revoked a link to join by".to_owned(),
         (_, Some(_)) => "made a link to join by".to_owned(),
         (Restriction::Unspecified, _) if changed.refused => format!("did not let {subject} join"),
-        (Restriction::Unspecified, _) => "asks to join".to_owned(),
         (Restriction::Ban, _) if changed.lifted => format!("lifted the ban of {subject}"),
         (Restriction::Mute, _) if changed.lifted => format!("lets {subject} write again"),
         (Restriction::Ban, _) => format!("banned {subject}{until}"),
         (Restriction::Mute, _) => format!("muted {subject}{until}"),
+        _ => "asks to join".to_owned(),
     }
 }
 

@@ -232,7 +232,8 @@ impl Stage {
         for guest in silent(&self.plan, planned, &self.guests) {
             made.push(owner.add(&scene.id, &guest, Role::Writer).await.map(|added| added.seq));
         }
-        let details = Details { title: Some(planned.title.clone()), ..Details::default() };
+        let mut details = Details::default();
+        details.title = Some(planned.title.clone());
         made.push(owner.update(&scene.id, details, None).await.map(|changed| changed.seq));
         for event in made {
             match event {

@@ -37,7 +37,9 @@ async fn connect(cluster: &ClusterFile, user: &UserId) -> Result<Client, Failure
 }
 
 async fn talk(id: &ConversationId, (mia, noah): (&Client, &Client), picture: String) -> Result<(), ClientError> {
-    mia.update(id, Details { title: Some("Saturday's hike".into()), ..Details::default() }, None).await?;
+    let mut details = Details::default();
+    details.title = Some("Saturday's hike".into());
+    mia.update(id, details, None).await?;
     let ridge = mia.send_files(id, Message::text("This ridge, on Saturday?"), vec![picture]).await?.seq;
     for (client, reaction) in [(noah, "😍"), (noah, "👍"), (mia, "👍")] {
         client.react(id, ridge, reaction).await?;

@@ -178,7 +178,8 @@ async fn devices_hear_of_it_and_are_told_why_not() {
     let (ann, bob, eve) = (client("ann").await, client("bob").await, client("eve").await);
     let club = ann.create_conversation(Create::group([user("bob")])).await.unwrap().conversation;
     bob.subscribe(&club, From::Cursor).await.unwrap();
-    let slow = Permissions { slow_mode_s: Some(3_600), ..Permissions::default() };
+    let mut slow = Permissions::default();
+    slow.slow_mode_s = Some(3_600);
     assert!(built(|| ann.set_permissions(&club, slow, None)).await.is_some());
     bob.send(&club, Message::text("one")).await.unwrap();
     let refused = bob.send(&club, Message::text("two")).await.unwrap_err();

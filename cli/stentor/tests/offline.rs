@@ -237,7 +237,9 @@ async fn removed_content_leaves_the_disks_of_present_absent_and_offline_devices(
         assert!(REMOVALS.iter().all(|name| on_disk(&stores[at], &secret(name))));
     }
     let (vanishing, expiring) = (group(&bob, "vanishing", &["ann"]).await, group(&bob, "expiring", &["ann"]).await);
-    bob.update(&expiring, Details { retention_ms: Some(6_000), ..Details::default() }, None).await.unwrap();
+    let mut details = Details::default();
+    details.retention_ms = Some(6_000);
+    bob.update(&expiring, details, None).await.unwrap();
     let options = SendOptions { vanish_after: Some(Duration::from_secs(6)), ..SendOptions::default() };
     let seq = bob.send_with(&vanishing, Message::text(secret("vanishing")), options).await.unwrap().seq;
     bob.edit(&vanishing, seq, Message::text(secret("vanishing") + ", edited")).await.unwrap();

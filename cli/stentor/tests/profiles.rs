@@ -148,7 +148,8 @@ async fn devices_of_a_user_hear_how_he_keeps_conversations() {
     let (phone, laptop) = (cluster.client("ann", "phone").follow_all(), cluster.client("ann", "laptop").follow_all());
     let (phone, laptop) = (phone.connect().await.unwrap(), laptop.connect().await.unwrap());
     let bob = cluster.client("bob", "phone").connect().await.unwrap();
-    let named = Profile { name: Some("Ann".into()), ..Profile::default() };
+    let mut named = Profile::default();
+    named.name = Some("Ann".into());
     once_it_can(async || phone.update_profile(named.clone()).await).await;
     let ann = UserId::new("ann").unwrap();
     assert_eq!(bob.profiles(std::slice::from_ref(&ann)).await.unwrap()[0].profile, Some(named));

@@ -68,7 +68,7 @@ impl People {
             PresenceState::Online => ("● ", Style::new().fg(Color::Green)),
             PresenceState::Away => ("◐ ", Style::new().fg(Color::Yellow)),
             PresenceState::Busy => ("● ", Style::new().fg(Color::Red)),
-            PresenceState::Offline | PresenceState::Unspecified => ("○ ", DIM),
+            _ => ("○ ", DIM),
         })
     }
 }

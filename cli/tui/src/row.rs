@@ -69,7 +69,7 @@ impl Row {
                 let role = stentor_cli_core::event_line::short(event.role.as_str_name(), "ROLE_");
                 Said::Notice(format!("{sender} made {subject} {role}"))
             }
-            EventKind::Unspecified => match &event.about {
+            _ => match &event.about {
                 Some(about) => {
                     let by_sender =
                         || format!("{sender} {}", stentor_cli_core::event_line::done(about, &event.subject));
@@ -101,7 +101,7 @@ impl Row {
             HiddenReason::NotParticipant => "while you were no participant",
             HiddenReason::Retention => "expired",
             HiddenReason::Redacted => "redacted",
-            HiddenReason::NotForYou | HiddenReason::Unspecified => "not for you",
+            _ => "not for you",
         };
         let (from, to) = (hidden.from.0, hidden.to.0);
         let count = to.saturating_sub(from).saturating_add(1);

@@ -88,14 +88,10 @@ impl Chat {
 
     /// Conversations of which the server tells (id, head, read).
     fn listed(&mut self, conversations: &[(&str, u64, u64)]) {
-        let listed = |&(id, head, _): &(&str, u64, u64)| Listed {
-            conversation: id.into(),
-            kind: 2,
-            head,
-            participants: 3,
-            role: 2,
-            since_seq: 1,
-            ..Listed::default()
+        let listed = |&(id, head, _): &(&str, u64, u64)| {
+            let mut it = Listed::default();
+            (it.conversation, it.kind, it.head, it.participants, it.role, it.since_seq) = (id.into(), 2, head, 3, 2, 1);
+            it
         };
         self.input(Input::Listed(Ok((conversations.iter().map(listed).collect(), false))));
         for &(name, head, read) in conversations {

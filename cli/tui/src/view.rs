@@ -143,7 +143,7 @@ fn title(model: &Model, frame: &mut Frame<'_>, area: Rect) {
         ConversationKind::Direct if !here.is_empty() => String::new(),
         ConversationKind::Direct => "direct".to_owned(),
         ConversationKind::Channel => format!("channel, {} participants", c.participants),
-        ConversationKind::Group | ConversationKind::Unspecified => format!("{} participants", c.participants),
+        _ => format!("{} participants", c.participants),
     };
     let parts = [lock, model.waiting_note(), here, kind, super::text::one_line(c.id.as_str())];
     let kind: String = parts.iter().filter(|part| !part.is_empty()).map(|part| format!("  {part}")).collect();
@@ -163,8 +163,8 @@ fn present(model: &Model, c: &Conversation) -> String {
         PresenceState::Online => "online".to_owned(),
         PresenceState::Away => "away".to_owned(),
         PresenceState::Busy => "busy".to_owned(),
-        PresenceState::Offline | PresenceState::Unspecified if user.last_seen_ms == 0 => "offline".to_owned(),
-        PresenceState::Offline | PresenceState::Unspecified => {
+        _ if user.last_seen_ms == 0 => "offline".to_owned(),
+        _ => {
             format!("last seen {}", ago(model.now_ms.saturating_sub(user.last_seen_ms)))
         }
     };

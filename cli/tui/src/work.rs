@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use stentor_cli_core::{files::Descriptions, route::transcode};
+use stentor_cli_core::files::Descriptions;
 use stentor_client::{
     Client, ClientError, Conversation, ConversationId, Create, EntityKind, From, History, Identity, Item, Message,
     Role, Seq, UserId, rpc,
@@ -177,7 +177,7 @@ impl Work {
         Some(Input::People { conversation, users })
     }
 
-    /// The released type of a conversation does not say whether it is encrypted, so that is a separate input.
+    /// The user's conversations, and whether there are more.
     async fn list(&self) -> Result<(Vec<Conversation>, bool), ClientError> {
         let (mut all, mut request) = (Vec::new(), rpc::ListRequest::default());
         request.allow_partial = true;
@@ -189,7 +189,7 @@ impl Work {
             let encrypted = page.conversations.iter().filter(|listed| listed.encrypted);
             let encrypted = encrypted.filter_map(|listed| ConversationId::new(&listed.conversation).ok()).collect();
             let _ = self.inputs.send(Input::Encrypted(encrypted)).await;
-            all.extend(page.conversations.iter().filter_map(|listed| transcode::<Conversation>(listed).ok()));
+            all.extend(page.conversations);
             request.after = page.next;
             if request.after.is_empty() || all.len() >= MOST_CONVERSATIONS {
                 let more = !request.after.is_empty() || all.len() > MOST_CONVERSATIONS;

@@ -32,8 +32,6 @@ use tokio::{
     time::{Instant, MissedTickBehavior},
 };
 
-const ENCRYPTION_REQUIRED: stentor_proto::reason::Reason = stentor_proto::reason::Reason::EncryptionRequired;
-
 /// A line of input.
 struct Line {
     /// From 1.
@@ -217,7 +215,7 @@ async fn send_lines(
                 queued.await.map(|handle| Box::pin(handle) as Answer)
             }
             // With its line's number behind it, it became too long.
-            Err(bad) => Err(ClientError::Refused(Reason::BadId.with(bad.to_string()))),
+            Err(bad) => Err(ClientError::Refused(Reason::BadId.with(bad.to_string()).into())),
         };
         if to.send(Pending { number: line.number, client_id, handle }).await.is_err() {
             return;
@@ -268,7 +266,7 @@ async fn print_answers(
                 }
             }
             // The conversation was encrypted after a command without keys began, so further lines must not leave.
-            Err(ClientError::Refused(refusal)) if refusal.reason == ENCRYPTION_REQUIRED.code() => {
+            Err(ClientError::Refused(refusal)) if refusal.reason == Reason::EncryptionRequired.code() => {
                 return Err(Failure::Refused(refusal.into()));
             }
             Err(ClientError::Refused(refusal)) => {

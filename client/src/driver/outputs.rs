@@ -9,7 +9,7 @@ use super::{Driver, End};
 use crate::store::pump::{Raw, Tap};
 use crate::{
     AppId, ClientError, ConversationId, DeviceId, Identity, Incoming, Reason, Seq, StoreError, UserId,
-    released::list,
+    convert::list,
     shared::{Reply, RequestTicket, SendTicket},
 };
 

@@ -46,7 +46,7 @@ impl Client {
             thumbhash: file.thumbhash.into(),
         };
         let copy = transfers.upload(to, &upload, Cursor::new(content), |_| ()).await.map_err(error)?;
-        let gone = || ClientError::Refused(Reason::Unavailable.with("the copy of the file is not available"));
+        let gone = || ClientError::Refused(Reason::Unavailable.with("the copy of the file is not available").into());
         self.files(to, &[copy]).await?.pop().ok_or_else(gone).map(Some)
     }
 }

@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     Client, ClientError, ClientId, ConversationId, Epoch, Extras, Incoming, Message, SendHandle, SendOptions, Sent,
-    Seq, StoreError, Version, error::Result, released::list, shared::Shared,
+    Seq, StoreError, Version, convert::list, error::Result, shared::Shared,
 };
 
 /// The most sends in a durable outbox, with the failed ones.

@@ -126,7 +126,7 @@ fn kind_and_target(event: &sdk::Event) -> (EventKind, Option<sdk::Seq>) {
             sdk::EventKind::ParticipantAdded => EventKind::ParticipantAdded,
             sdk::EventKind::ParticipantRemoved => EventKind::ParticipantRemoved,
             sdk::EventKind::RoleChanged => EventKind::RoleChanged,
-            sdk::EventKind::Unspecified => EventKind::Other,
+            _ => EventKind::Other,
         },
     };
     (kind, None)

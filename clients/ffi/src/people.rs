@@ -61,7 +61,7 @@ pub struct Profile {
 
 impl From<sdk::UserProfile> for Profile {
     fn from(it: sdk::UserProfile) -> Self {
-        let sdk::Profile { name, picture, fields } = it.profile.unwrap_or_default();
+        let sdk::Profile { name, picture, fields, .. } = it.profile.unwrap_or_default();
         let (name, picture) = (name.unwrap_or_default(), picture.unwrap_or_default());
         Self { user: it.user, name, picture, fields: fields.into_iter().collect() }
     }
@@ -92,7 +92,8 @@ impl NativeClient {
         picture: Option<String>,
         fields: HashMap<String, String>,
     ) -> Result<()> {
-        let profile = sdk::Profile { name, picture, fields: fields.into_iter().collect() };
+        let mut profile = sdk::Profile::default();
+        (profile.name, profile.picture, profile.fields) = (name, picture, fields.into_iter().collect());
         self.run(|client| async move { Ok(client.update_profile(profile).await?) }).await
     }
 

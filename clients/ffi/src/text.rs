@@ -1,7 +1,7 @@
 //! Converts the offsets of entities between the API's UTF-8 bytes and the UTF-16 units of Kotlin and Swift.
 
 use stentor_client as sdk;
-use stentor_proto::reason::Reason;
+use stentor_proto::{reason::Reason, v1};
 
 use crate::error::{Result, count};
 
@@ -61,7 +61,7 @@ pub(crate) fn to_utf8(text: &str, entities: Vec<TextEntity>) -> Result<Vec<sdk::
         let bad = || Reason::BadEntity.invalid(&format!("entities[{index}]"), format!("{start} to {end}"), expected);
         let (start, end) = range.ok_or_else(bad)?;
         let kind = KINDS.iter().find(|(own, _)| *own == kind).map_or(0, |(_, kind)| *kind as i32);
-        Ok(sdk::TextEntity { kind, start, length: end - start, value })
+        Ok(v1::TextEntity { kind, start, length: end - start, value }.into())
     };
     entities.into_iter().enumerate().map(convert).collect()
 }
@@ -98,7 +98,7 @@ mod tests {
             assert_eq!(to_utf8(TEXT, bold(start, end)).unwrap_err().failure().reason, "BAD_ENTITY", "{start} {end}");
         }
         for (kind, start, length) in [(6, 1, 1), (6, 0, 99), (6, 2, u32::MAX), (77, 0, 2)] {
-            assert_eq!(from_utf8(TEXT, &[sdk::TextEntity { kind, start, length, value: String::new() }]), []);
+            assert_eq!(from_utf8(TEXT, &[v1::TextEntity { kind, start, length, value: String::new() }.into()]), []);
         }
     }
 }

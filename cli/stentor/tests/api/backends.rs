@@ -215,11 +215,8 @@ async fn the_policy_limits_mentions_of_everybody(nodes: &Nodes) {
         assert_eq!(bob.refusal("Messages/Schedule", later).await, "MENTION_DENIED");
     }
     let device = nodes.cluster.client("bob", "desk").connect().await.unwrap();
-    let all = stentor_client::TextEntity {
-        kind: stentor_client::EntityKind::MentionAll as i32,
-        length: 4,
-        ..Default::default()
-    };
+    let mut all = stentor_client::TextEntity::default();
+    (all.kind, all.length) = (stentor_client::EntityKind::MentionAll.into(), 4);
     let (hall, options) =
         (ConversationId::new("hall").unwrap(), SendOptions { entities: vec![all], ..Default::default() });
     assert_eq!(refused(device.send_with(&hall, Message::text("@all"), options).await).unwrap_err(), "MENTION_DENIED");

@@ -92,7 +92,9 @@ fn only_what_others_wrote_is_unread() {
     assert_eq!(chat.model.conversations["c"].unread(), 2);
     // Of what was never here the server has counted the messages.
     let (conversation, read, unread) = ("d".to_owned(), 10, 4);
-    let listed = Listed { conversation, head: 300, read, unread, newest_ms: NOON, ..Listed::default() };
+    let mut listed = Listed::default();
+    (listed.conversation, listed.head, listed.read, listed.unread, listed.newest_ms) =
+        (conversation, 300, read, unread, NOON);
     chat.input(Input::Listed(Ok((vec![listed], false))));
     let (head, delivered, read) = (Seq(300), Seq(0), Seq(10));
     chat.input(Input::Incoming(Incoming::State { conversation: id("d"), head, delivered, read }));
@@ -256,7 +258,7 @@ fn whoever_leaves_with_unanswered_messages_is_asked_once() {
 #[test]
 fn a_superseded_session_ends_the_chat() {
     let mut chat = opened();
-    let refusal = Reason::SessionSuperseded.refusal();
+    let refusal = stentor_client::Refusal::from(Reason::SessionSuperseded.refusal());
     chat.input(Input::Ended(Some(refusal.clone())));
     assert_eq!(chat.take_effects(), [Effect::Leave]);
     assert_eq!(chat.model.ended, Some(refusal));
@@ -287,7 +289,9 @@ fn conversations_are_begun_and_users_taken_in() {
     chat.write("dave");
     chat.press(KeyCode::Enter);
     assert_eq!(chat.take_effects(), [Effect::Add { conversation: id("c"), user: user("dave") }]);
-    chat.input(Input::Created(Ok(stentor_client::Conversation { conversation: "tea".into(), ..Default::default() })));
+    let mut created = Listed::default();
+    created.conversation = "tea".into();
+    chat.input(Input::Created(Ok(created)));
     assert_eq!(chat.model.open, Some(id("tea")));
     assert!(chat.take_effects().contains(&Effect::Subscribe(id("tea"))));
 }

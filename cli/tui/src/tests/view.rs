@@ -199,7 +199,7 @@ fn marks_tell_what_became_of_a_message() {
 #[test]
 fn who_was_removed_sees_why_nothing_comes() {
     let mut chat = opened(130, 24);
-    let refusal = Reason::NotAParticipant.refusal();
+    let refusal = Reason::NotAParticipant.refusal().into();
     chat.input(Input::Incoming(stentor_client::Incoming::Ended { conversation: id("tea"), refusal }));
     assert!(chat.screen()[22].contains("NOT_A_PARTICIPANT"), "{:?}", chat.screen());
 }

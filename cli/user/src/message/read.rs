@@ -25,7 +25,7 @@ pub(super) async fn run(verb: ReadVerb, output: Output) -> Result<(), Failure> {
         ReadVerb::Thread { seq, read, .. } => thread(client, &id, Seq(existing(seq)?), read, output).await?,
         ReadVerb::Receipts { seqs, .. } => {
             let seqs: Vec<_> = seqs.into_iter().map(Seq).collect();
-            for ReceiptCount { seq, delivered, read } in client.receipts(&id, &seqs).await.map_err(failure)? {
+            for ReceiptCount { seq, delivered, read, .. } in client.receipts(&id, &seqs).await.map_err(failure)? {
                 let value = json!({ "seq": seq, "delivered": delivered, "read": read });
                 output.result(&value, &format!("{seq}: received by {delivered}, read by {read}"))?;
             }
