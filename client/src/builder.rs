@@ -29,7 +29,7 @@ use crate::{
 const COMMANDS: usize = 64;
 /// The upper bound of [`Builder::window`]. The window of a connection is smaller.
 const MAX_WINDOW: usize = 65_536;
-/// The most credit that gateways of all releases accept.
+/// The most credit that a gateway accepts.
 const MAX_INBOX_BYTES: u64 = 1024 * 1024;
 
 /// The settings of a [`Client`]; see [`Client::builder`].
@@ -132,8 +132,7 @@ impl Builder {
     }
 
     /// Sets a callback that supplies a token before each connection, and a minute before a token expires. The connection then
-    /// continues with the new one; with a gateway of 0.3.0, the client reconnects. An error from the callback counts as a
-    /// failed connection attempt.
+    /// continues with the new one. An error from the callback counts as a failed connection attempt.
     pub fn token_source<F, T>(mut self, source: F) -> Self
     where
         F: Fn() -> T + Send + Sync + 'static,

@@ -10,7 +10,7 @@ use stentor_proto::{
 };
 
 use crate::{
-    About, Client, ClientError, ClientId, Conversation, ConversationId, ConversationKind, Details, Event, Hidden,
+    Client, ClientError, ClientId, Conversation, ConversationId, ConversationKind, Details, Event, Hidden,
     ListParticipantsResponse, ListResponse, Reason, Related, Role, SendNo, Seq, UserId, Version, convert::list,
     error::Result, rpc::default, users::strings,
 };
@@ -156,10 +156,7 @@ impl Client {
         if of == Seq(0) {
             return Err(ClientError::Refused(Reason::UnknownEvent.refusal().into()));
         }
-        let page = self.read_page(conversation, of.0, which).await?;
-        // A gateway of the first release ignores `thread` and returns all events.
-        let is_reply = |item: &Item| matches!(item, Item::Event(event) if event.about == Some(About::Reply(of)));
-        if page.items.iter().all(is_reply) { Ok(page) } else { Err(ClientError::Refused(Reason::NotBuilt.refusal())) }
+        self.read_page(conversation, of.0, which).await
     }
 
     async fn read_page(&self, id: &ConversationId, thread: u64, which: History) -> Result<HistoryPage> {

@@ -70,21 +70,10 @@ impl Client {
             seqs: filter.seqs.iter().map(|seq| seq.0).collect(),
             ..default()
         };
-        // In `rpc`, which a gateway of 0.2.0 refuses. In the method's own field it would ignore the filter.
-        let page = self.request::<FilteredHistory>(request).await?;
+        let page = self.request::<messages::History>(request).await?;
         let [older, newer] = [page.older_seq, page.newer_seq].map(|seq| (seq > 0).then_some(Seq(seq)));
         let app = self.shared.identity.get().map_or("", |identity| identity.app.as_str());
         let page = verify(page, key_crc(app.as_bytes(), id.as_str().as_bytes()), which.after_seq, false)?;
         Ok(FilteredPage { page, older, newer })
     }
-}
-
-/// `Messages/History` without its field of `Request.call`.
-struct FilteredHistory;
-
-impl stentor_proto::method::Method for FilteredHistory {
-    type Request = v1::HistoryRequest;
-    type Response = v1::HistoryResponse;
-    const PATH: &'static str = <messages::History as stentor_proto::method::Method>::PATH;
-    const RETRY: v1::Retry = v1::Retry::Read;
 }

@@ -54,7 +54,7 @@ impl Client {
     }
 
     /// Like [`Client::signal`], to one user or device, or with a report of its refusal. An addressed signal arrives as
-    /// [`Incoming::AddressedSignal`]. It is never sent through a gateway that would ignore its address: the refusal is `NOT_BUILT`.
+    /// [`Incoming::AddressedSignal`].
     ///
     /// # Errors
     /// `BODY_TOO_LARGE` above 16 KiB, and `MALFORMED` for a device without a user.

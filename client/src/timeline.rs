@@ -332,7 +332,7 @@ impl Timeline {
         let app = self.client.identity().map_or("", |identity| identity.app.as_str());
         let crc = key_crc(app.as_bytes(), self.conversation.as_str().as_bytes());
         let mut page = Page::of(response, crc, after, of.thread.is_none())?;
-        // The store and an older server return them anyway, and no server knows the fields of an encrypted reply.
+        // The store returns them anyway, and no server knows the fields of an encrypted reply.
         page.lines.retain(|line| !of.without_thread_replies || !line.stays_in_thread());
         if of.folded {
             line::shorten_runs(&mut page.lines);

@@ -24,10 +24,9 @@ const PASS_DELAY: Duration = Duration::from_secs(1);
 pub async fn list_apps(api: &Api) -> Result<Vec<App>, Failure> {
     let (mut apps, mut after) = (Vec::new(), String::new());
     loop {
-        let page = api.call::<admin::ListApps>(ListAppsRequest { after: after.clone(), limit: PAGE_SIZE }).await?;
-        // A broker of 0.3.0 returns all apps.
-        apps.extend(page.apps.into_iter().filter(|app| app.app > after));
-        if page.next <= after {
+        let page = api.call::<admin::ListApps>(ListAppsRequest { after, limit: PAGE_SIZE }).await?;
+        apps.extend(page.apps);
+        if page.next.is_empty() {
             return Ok(apps);
         }
         after = page.next;

@@ -197,8 +197,7 @@ impl Drill {
     /// Restores the backup into this cluster and compares the two.
     pub fn restore<'a>(&'a self, file: &'a ClusterFile, output: Output) -> VerbFuture<'a> {
         Box::pin(async move {
-            let cluster =
-                Cluster::connect(&context::admin_of(file, output)?).await?.only(self.manifest.app.as_deref()).await?;
+            let cluster = Cluster::connect(&context::admin_of(file, output)?).await?.only(self.manifest.app.as_deref());
             Box::pin(restore::all(&self.place, &self.manifest, &cluster, restore::Mode::default(), None, output)).await
         })
     }

@@ -46,7 +46,8 @@ impl Scope {
         }
         let api = Api::new(&context)?;
         if is_foreign {
-            check_access(&api, &own).await?;
+            // Fails before the command starts if the caller may not act on the other app.
+            api.call::<admin::Shards>(ShardsRequest::default()).await?;
         }
         output.news(&format!("app: {app}"));
         Ok(Self { app, api, own, is_foreign })
@@ -83,17 +84,5 @@ impl Scope {
         let apis = brokers.filter_map(|node| node.api.parse().ok()).collect();
         let credential = self.own.credential.for_app(ForApp { app: self.app.clone(), user });
         Api::new(&ApiContext { apis, credential, ..self.own.clone() })
-    }
-}
-
-/// Fails before the command starts if the cluster does not let the caller act on the other app.
-async fn check_access(api: &Api, own: &ApiContext) -> Result<(), Failure> {
-    match api.call::<admin::Shards>(ShardsRequest::default()).await {
-        Err(Failure::Refused(refusal)) if refusal.reason == Reason::Unauthenticated.code() => {
-            // If the same credential is accepted for its own app, the broker predates the form.
-            Api::new(own)?.call::<admin::Shards>(ShardsRequest::default()).await?;
-            Err(Failure::Refused(Reason::NotBuilt.with("--for-app needs brokers of release 0.3.0 or later")))
-        }
-        checked => checked.map(drop),
     }
 }

@@ -1,15 +1,11 @@
 //! `stentor admin upgrade`: shows the active apply level, holds it back, or lets it rise.
 
 use serde_json::{Value, json};
-use stentor_cli_core::{api::Api, failure::Failure, output::Output};
+use stentor_cli_core::{failure::Failure, output::Output};
 use stentor_proto::{
-    method::{Method, admin},
-    reason::Reason,
+    method::admin,
     v1::{UpgradeAction, UpgradeNode, UpgradeRequest, UpgradeResponse},
 };
-use stentor_transport::grpc::Channel;
-use stentor_transport::status;
-use tonic::{Code, Response, Status};
 
 use super::api;
 use crate::args::UpgradeVerb;
@@ -21,16 +17,8 @@ pub(super) async fn run(verb: &UpgradeVerb, output: Output) -> Result<(), Failur
         UpgradeVerb::Hold(args) => (args, UpgradeAction::Hold),
         UpgradeVerb::Finalize(args) => (args, UpgradeAction::Finalize),
     };
-    let api = api(args)?;
-    let answer = api.retry(admin::Upgrade::RETRY, |channel| ask(&api, channel, action)).await?;
+    let answer = api(args)?.call::<admin::Upgrade>(UpgradeRequest { action: action as i32 }).await?;
     print(&answer, output)
-}
-
-async fn ask(api: &Api, channel: Channel, action: UpgradeAction) -> Result<Response<UpgradeResponse>, Status> {
-    let answer = api.attempt::<admin::Upgrade>(channel, UpgradeRequest { action: action as i32 }).await;
-    // Another broker may have been upgraded already.
-    let older = || status::from_refusal(&Reason::Unavailable.with("this broker runs the release before"));
-    answer.map_err(|status| if status.code() == Code::Unimplemented { older() } else { status })
 }
 
 fn print(upgrade: &UpgradeResponse, output: Output) -> Result<(), Failure> {

@@ -18,7 +18,7 @@ use stentor_proto::{
     record,
     v1::{ReadShardRequest, ReadShardResponse},
 };
-use stentor_raft_store::snapshot::{events_of, put_row, rows_of};
+use stentor_raft_store::snapshot::{events_of, rows_of};
 
 use crate::{
     files::{self, FilesCopied},
@@ -182,13 +182,11 @@ pub async fn create<S: Leaders>(
     // A shard that was split since is read whole.
     let unchanged: HashSet<u32> =
         base.shards.iter().filter(|shard| about.shards.contains(shard)).map(|shard| shard.shard).collect();
-    // Below level 6, a rollback to 0.3.0 is possible, which must be able to restore the backup.
-    let is_level_6 = !about.access.version.0.is_empty();
-    base.cursors.retain(|it| unchanged.contains(&it.shard) && (it.has_push_tokens == is_level_6 || !it.users));
+    base.cursors.retain(|it| unchanged.contains(&it.shard) && (it.has_push_tokens || !it.users));
     let known = listing::reusable(place, &base, (options.full, now_ms)).await?;
     let (stored_bytes, read_bytes) = (AtomicU64::new(0), AtomicU64::new(0));
     let store = Store { place, known: &known, stored_bytes: &stored_bytes };
-    let reading = Reading { source, store, base: &base, read_bytes: &read_bytes, now_ms, with_push_tokens: is_level_6 };
+    let reading = Reading { source, store, base: &base, read_bytes: &read_bytes, now_ms };
 
     let mut manifest = Manifest::new(about.cluster_id, now_ms);
     manifest.safeguards = about.safeguards;
@@ -196,9 +194,7 @@ pub async fn create<S: Leaders>(
     (manifest.app, manifest.unfinished_apps) = (about.app, about.unfinished_apps);
     manifest.encrypted = place.key.is_some();
     Box::pin(settings::back_up_access(store, (source, &about.access), &base, &mut manifest)).await?;
-    if is_level_6 {
-        settings::store(store, &mut manifest).await?;
-    }
+    settings::store(store, &mut manifest).await?;
     reading.shards(&mut manifest, options.partial.then_some(about.leaderless)).await?;
     manifest.totals = Totals::of(&manifest.pieces);
     if let Some(foreign) = foreign.filter(|_| manifest.totals.conversations == 0 && !manifest.is_partial()) {
@@ -239,7 +235,6 @@ struct Reading<'a, S> {
     store: Store<'a>,
     base: &'a Manifest,
     read_bytes: &'a AtomicU64,
-    with_push_tokens: bool,
     now_ms: u64,
 }
 
@@ -314,30 +309,15 @@ impl<S: Leaders> Reading<'_, S> {
         let count = |page: &ReadShardResponse| {
             self.read_bytes.fetch_add(page.rows.len() as u64, Relaxed);
         };
-        let mut pages = stream::iter([Ok(first)]).chain(pages).inspect_ok(count).boxed();
-        let has_push_tokens = users && self.with_push_tokens;
-        if users && !has_push_tokens {
-            pages = pages.map(|page| page.and_then(without_push_tokens)).boxed();
-        }
+        let pages = stream::iter([Ok(first)]).chain(pages).inspect_ok(count).boxed();
         let what = if users { What::Users } else { What::Conversations };
         let (pieces, unfinished) = match is_incremental {
             true => incremental::apply(store, (what, shard), old, pages).await?,
             false => full(store, (what, shard), pages, self.now_ms).await?,
         };
         let can_continue = !position.0.is_empty() && unfinished.len() <= MAX_UNFINISHED;
-        Ok((pieces, can_continue.then_some(Cursor { shard, users, position, has_push_tokens, unfinished })))
+        Ok((pieces, can_continue.then_some(Cursor { shard, users, position, has_push_tokens: users, unfinished })))
     }
-}
-
-fn without_push_tokens(page: ReadShardResponse) -> Result<ReadShardResponse, BackupError> {
-    let mut kept = Vec::with_capacity(page.rows.len());
-    for row in rows_of(&page.rows) {
-        let (key, value) = row.map_err(bad_rows)?;
-        if !matches!(parts_of(key).map_err(bad_rows)?.kind, Kind::PushTokens | Kind::PushOwners) {
-            put_row(key, value, &mut kept);
-        }
-    }
-    Ok(ReadShardResponse { rows: kept.into(), ..page })
 }
 
 /// Stores all rows of a shard's conversations or users.

@@ -92,10 +92,7 @@ pub async fn erase(place: &Place, subject: &Subject) -> Result<Erased, BackupErr
         let was_suspended = subject.lift_suspension(&mut manifest);
         let was_bot = subject.remove_bot(&mut manifest);
         if had_rows || is_revoked_now || was_suspended || was_bot || had_access {
-            // An older backup keeps its format.
-            if !manifest.settings.is_empty() {
-                settings::store(store, &mut manifest).await?;
-            }
+            settings::store(store, &mut manifest).await?;
             seen.insert(settings::put_manifest(&place, &mut manifest).await?);
             place.delete(&at).await?;
         }

@@ -7,12 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{chunk::hex, lineage::Lineage};
 
-/// A complete backup. Fields that 0.2.0 does not know are optional, so it restores these too.
-const FORMAT: u32 = 1;
-/// A partial backup, which 0.2.0 must not take for a complete one.
-const PARTIAL_FORMAT: u32 = 2;
-/// A backup of one app, or one with settings in chunks. 0.3.0 would restore it wrongly, and prune those chunks.
-const APPS_FORMAT: u32 = 3;
+/// The format that is written. Formats 1 and 2 are read as it is: they only lack fields.
+const FORMAT: u32 = 3;
 
 /// One backup.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -281,13 +277,9 @@ impl Manifest {
         self.apps.iter().any(|known| known.app == app) && self.unfinished_apps.iter().all(|known| known != app)
     }
 
-    /// Chooses the oldest format that can hold it.
+    /// Marks a manifest as being of today's format before it is written, since a rewritten old one can gain chunks of settings.
     pub(crate) fn set_format(&mut self) {
-        self.format = match self.app.is_some() || !self.settings.is_empty() || !self.access.is_empty() {
-            true => APPS_FORMAT,
-            false if self.is_partial() => PARTIAL_FORMAT,
-            false => FORMAT,
-        };
+        self.format = FORMAT;
     }
 
     /// The names of all its chunks.
@@ -319,7 +311,7 @@ impl Manifest {
 
     pub(crate) fn from_json(text: &[u8]) -> Result<Self, String> {
         let manifest: Self = serde_json::from_slice(text).map_err(|error| format!("it is no manifest: {error}"))?;
-        if manifest.format > APPS_FORMAT {
+        if manifest.format > FORMAT {
             return Err(format!("it has the format {}, which a later release has written", manifest.format));
         }
         Ok(manifest)
@@ -358,7 +350,7 @@ mod tests {
     fn a_manifest_of_a_later_release_is_refused() {
         let manifest = Manifest::new("c".into(), 5);
         assert_eq!(Manifest::from_json(&manifest.to_json()), Ok(manifest.clone()));
-        let later = Manifest { format: APPS_FORMAT + 1, ..manifest };
+        let later = Manifest { format: FORMAT + 1, ..manifest };
         assert!(Manifest::from_json(&later.to_json()).unwrap_err().contains("later release"));
         assert!(Manifest::from_json(b"{}").is_err());
     }

@@ -26,7 +26,7 @@ const INLINE_ENTRIES: usize = 1_000;
 pub struct AccessSource {
     /// The broker that has reported the settings.
     pub broker: String,
-    /// Changes with the pages; empty below apply level 6, which has none.
+    /// Changes with the pages.
     pub version: Hex,
 }
 
@@ -101,9 +101,6 @@ pub(crate) async fn back_up_access<S: Leaders>(
     base: &Manifest,
     manifest: &mut Manifest,
 ) -> Result<(), BackupError> {
-    if source.version.0.is_empty() {
-        return Ok(());
-    }
     if source.version == base.access_version && base.access.iter().all(|chunk| store.known.contains(chunk)) {
         (manifest.access, manifest.access_version) = (base.access.clone(), source.version.clone());
         return Ok(());

@@ -268,13 +268,11 @@ async fn a_backup_is_pruned_only_for_a_complete_one_of_its_own_cluster() {
 }
 
 #[tokio::test]
-async fn push_tokens_are_backed_up_only_once_no_rollback_is_possible() {
+async fn push_tokens_are_backed_up() {
     let ((_folder, place), mut model) = (place(), Model::of(&["tea"]));
     let tokens = stentor_proto::internal::PushTokensRow::default();
     model.put(&Entity::user("app", "ann").key(Kind::PushTokens, &[]), tokens.into());
     let has_users = |made: Created| made.manifest.pieces.iter().any(|piece| piece.what == manifest::What::Users);
-    let held = About { access: AccessSource::default(), ..about(OWN) };
-    assert!(!has_users(create(&place, &model, held, (Options::default(), 1)).await.unwrap()));
     assert!(has_users(back_up(&place, &model, 2).await));
 }
 

@@ -48,7 +48,7 @@ struct Line<'a> {
     body_base64: Option<String>,
     sent_at_ms: u64,
     time_ms: u64,
-    /// The same: what programs of the first release read.
+    /// The same as `time_ms`.
     stamp_ms: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     subject: Option<&'a str>,

@@ -2,7 +2,6 @@
 
 use stentor_proto::{
     method::conversations,
-    reason::Reason,
     v1::{self, ListParticipantsRequest, ListRequest},
 };
 
@@ -33,21 +32,17 @@ pub async fn list_conversations(
     Ok((all, is_partial))
 }
 
-/// Everybody who takes part; `None` where brokers of the first release do not know the call.
-pub async fn all_participants(api: &Api, conversation: &str) -> Result<Option<Vec<v1::Participant>>, Failure> {
+/// Everybody who takes part.
+pub async fn all_participants(api: &Api, conversation: &str) -> Result<Vec<v1::Participant>, Failure> {
     let mut all = Vec::new();
-    let mut request = ListParticipantsRequest { conversation: conversation.into(), limit: PAGE, ..Default::default() };
-    loop {
-        let page = match api.call::<conversations::ListParticipants>(request.clone()).await {
-            Err(Failure::Refused(refusal)) if refusal.reason == Reason::NotBuilt.code() => return Ok(None),
-            page => page?,
-        };
+    let request =
+        |after| ListParticipantsRequest { conversation: conversation.into(), after, limit: PAGE, ..Default::default() };
+    api.pages::<conversations::ListParticipants>(request, |page| {
         all.extend(page.participants);
-        request.after = page.next;
-        if request.after.is_empty() {
-            return Ok(Some(all));
-        }
-    }
+        Ok(page.next)
+    })
+    .await?;
+    Ok(all)
 }
 
 /// Fails a command after it has printed a partial result, so that a script does not take that for the whole.

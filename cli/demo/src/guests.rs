@@ -18,19 +18,12 @@ const UNREAD: u64 = 3;
 /// Lets the guests encrypt their conversations, unless the folder's app has a policy already.
 pub(super) async fn allow_encryption(cluster: &ClusterFile, output: Output) -> Result<(), Failure> {
     let api = api_of(cluster, &cluster.admin_token, output)?;
-    let allowed = async {
-        if api.call::<admin::GetAppConfig>(GetAppConfigRequest {}).await?.encryption.is_none() {
-            let encryption = Some(EncryptionPolicy { mode: EncryptionMode::Allow.into() });
-            let config = Some(AppConfig { encryption, ..AppConfig::default() });
-            api.call::<admin::SetAppConfig>(SetAppConfigRequest { config }).await?;
-        }
-        Ok::<(), Failure>(())
-    };
-    match allowed.await {
-        // A folder of an earlier release may not have the apply level yet.
-        Err(Failure::Refused(_)) => Ok(()),
-        result => result,
+    if api.call::<admin::GetAppConfig>(GetAppConfigRequest {}).await?.encryption.is_none() {
+        let encryption = Some(EncryptionPolicy { mode: EncryptionMode::Allow.into() });
+        let config = Some(AppConfig { encryption, ..AppConfig::default() });
+        api.call::<admin::SetAppConfig>(SetAppConfigRequest { config }).await?;
     }
+    Ok(())
 }
 
 fn api_of(cluster: &ClusterFile, token: &str, output: Output) -> Result<Api, Failure> {

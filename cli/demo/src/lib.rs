@@ -154,7 +154,7 @@ async fn execute(
         if is_sample { Box::pin(showcase::write(cluster)).await } else { Ok(()) }
     };
     match prepared.await {
-        // A folder can have the showcase already, or be of a release without profiles. A guest may have been erased.
+        // A folder can have the showcase already, and a guest may have been erased.
         Ok(()) | Err(Failure::Refused(_)) => Ok((report, last)),
         Err(failure) => Err(failure),
     }

@@ -238,7 +238,7 @@ impl Stage {
         for event in made {
             match event {
                 Ok(seq) => scene.setup.push(seq),
-                // A folder of an earlier release may have no titles yet, and a guest may have been erased.
+                // A guest may have been erased.
                 Err(ClientError::Refused(refusal)) if !refusal.retryable => {}
                 Err(error) => return Err(session::failure(error)),
             }

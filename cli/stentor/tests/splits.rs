@@ -245,7 +245,6 @@ async fn a_device_keeps_its_cursors_and_its_list(world: &World, mut bob: Device,
     assert!(heads.iter().all(|(room, seq)| came[room] == (seq + 1, seq + 1)), "{came:?}");
 }
 
-/// The command line of 0.2.0 sends no `end_slot`.
 async fn a_reader_of_whole_shards_must_know_their_slots(world: &World) {
     let status = world.run("admin status").well().rows().remove(0);
     let leader = list(&status["shards"]).into_iter().find(|it| it["shard"] == 1).unwrap()["leader"].clone();

@@ -177,7 +177,7 @@ impl Conversation {
         (self.participants, self.since_seq) = (listed.participants, listed.since_seq);
         self.head = self.head.max(listed.head);
         self.name = text::one_line(listed.details.as_ref().map_or("", |details| details.title()));
-        // A server of the first release counts nothing; and what was seen since must not come back as unread.
+        // Only a list has counts; and what was seen since must not come back as unread.
         if listed.newest_ms > 0 && listed.read >= self.read {
             self.read = listed.read;
             self.counted = Counted { upto: listed.head, unread: listed.unread, newest_ms: listed.newest_ms };

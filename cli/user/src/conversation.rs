@@ -88,7 +88,7 @@ async fn show(api: &Api, at: InArgs, output: Output) -> Result<(), Failure> {
     }
     // An outsider of a public conversation has no role, and cannot list its participants.
     let is_outsider = shown.role() == v1::Role::Unspecified && shown.since_seq > 0;
-    let users = if is_outsider { None } else { all_participants(api, &request.conversation).await? };
+    let users = if is_outsider { None } else { Some(all_participants(api, &request.conversation).await?) };
     print_one(output, &shown, users.as_deref())
 }
 

@@ -158,12 +158,8 @@ async fn later(api: &Route<'_>, verb: MessageVerb, output: Output) -> Result<(),
         }
         MessageVerb::Unschedule { at, id, of } => {
             let conversation = checked(at.conversation)?;
-            // Below apply level 5 the call needs the time too.
-            let waiting = scheduled(api, &conversation, false).await?;
-            let at_ms = waiting.iter().find(|message| Some(message.id) == id).map_or(1, |message| message.at_ms);
             let user = of.unwrap_or_default();
-            let request =
-                UnscheduleRequest { conversation, at_ms, id: id.unwrap_or_default(), user, ..Default::default() };
+            let request = UnscheduleRequest { conversation, id: id.unwrap_or_default(), user, ..Default::default() };
             api.call::<messages::Unschedule>(request).await?;
             output.result(&json!({ "id": id }), "it is not sent")
         }

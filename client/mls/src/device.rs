@@ -210,12 +210,7 @@ impl Device {
 
     pub(crate) async fn ask(&self, conversation: &str) -> Result<Option<EncryptedConversation>> {
         let request = v1::GetGroupRequest { conversation: conversation.into(), upto_removal: true, ..<_>::default() };
-        let from_seq = match self.context.call::<encryption::GetGroup>(request).await {
-            Ok(group) => group.encrypted_seq,
-            // Older clusters have no encryption.
-            Err(error) if error.is(Reason::NotBuilt) || error.is(Reason::Malformed) => 0,
-            Err(error) => return Err(error),
-        };
+        let from_seq = self.context.call::<encryption::GetGroup>(request).await?.encrypted_seq;
         if from_seq > 0 {
             return vault::pin(&self.context, conversation, from_seq).await.map(Some);
         }
@@ -380,11 +375,8 @@ pub(crate) async fn is_deleted(context: &Context, conversation: &str) -> Result<
     if crate::planted::is(crate::planted::Bug::ErasesUnknown) {
         return Ok(true);
     }
-    match context.call::<encryption::GetDeletion>(v1::GetDeletionRequest { conversation: conversation.into() }).await {
-        // An older cluster cannot tell.
-        Err(error) if error.is(Reason::NotBuilt) || error.is(Reason::Malformed) => Ok(true),
-        result => Ok(unless_final(result)?.is_some_and(|response| response.deleted)),
-    }
+    let request = v1::GetDeletionRequest { conversation: conversation.into() };
+    Ok(unless_final(context.call::<encryption::GetDeletion>(request).await)?.is_some_and(|response| response.deleted))
 }
 
 /// The most pages of the user's list that one check reads.

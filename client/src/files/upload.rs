@@ -127,7 +127,7 @@ impl Transfers {
         Ok(id)
     }
 
-    /// If the gateway refuses the thumbnail, as 0.3.0 does, the picture is a plain file.
+    /// If the gateway refuses the thumbnail, the picture is a plain file.
     async fn offer_thumbnail(
         &self,
         conversation: &ConversationId,
@@ -188,8 +188,7 @@ impl Transfers {
     }
 
     /// Sends what the server lacks of an upload. `source` has the whole file, unchanged since the upload began.
-    /// Prefer [`Self::resume_upload_with`] for pictures: this sends no thumbnail of a HEIC picture, and keeps the location
-    /// if the gateway is 0.3.0, which does not report the upload's kind.
+    /// Prefer [`Self::resume_upload_with`] for pictures: this sends no thumbnail of a HEIC picture.
     pub async fn resume_upload(
         &self,
         conversation: &ConversationId,

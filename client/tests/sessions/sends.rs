@@ -18,7 +18,7 @@ async fn signals_go_and_come() {
 }
 
 #[tokio::test]
-async fn an_addressed_signal_goes_only_to_a_gateway_that_enforces_its_address() {
+async fn an_addressed_signal_keeps_its_address_and_reports_its_refusal() {
     let (gateway, client, mut peer) = Gateway::with_client().await;
     let (c, bob) = (id("c"), UserId::new("bob").unwrap());
     let to_bob = stentor_client::SignalOptions::default().device(bob, stentor_client::DeviceId::new("tv").unwrap());
@@ -26,8 +26,6 @@ async fn an_addressed_signal_goes_only_to_a_gateway_that_enforces_its_address() 
         Incoming::SignalRefused { id, refusal, .. } => (id, refusal.reason),
         other => panic!("{other:?}"),
     };
-    client.signal_with(&c, "offer", "", to_bob.clone().id(1)).await.unwrap();
-    assert_eq!(refusal().await, (1, "NOT_BUILT".to_owned()));
     client.signal(&c, "typing", "").await.unwrap();
     assert!(matches!(peer.speech().await, ClientFrame::Signal(signal) if signal.content_type == "typing"));
 
@@ -36,7 +34,7 @@ async fn an_addressed_signal_goes_only_to_a_gateway_that_enforces_its_address() 
     peer.frame().await;
     client.signal_with(&c, "offer", "", to_bob.clone().id(2)).await.unwrap();
     assert_eq!(refusal().await, (2, "UNAVAILABLE".to_owned()));
-    peer.give(v1::Welcome { addressed_signals: true, ..welcome() }).await;
+    peer.give(welcome()).await;
     assert!(matches!(peer.frame().await, ClientFrame::Resume(_)));
     client.signal_with(&c, "offer", "", to_bob.id(3)).await.unwrap();
     let ClientFrame::Signal(signal) = peer.speech().await else { panic!() };

@@ -1,4 +1,4 @@
-//! A folded timeline against a gateway of 0.3.0, which ignores `folded`.
+//! A folded timeline over pages that are not folded, as those of the device store are.
 
 use stentor_client::TimelineOptions;
 use stentor_proto::{ids::key_crc, record};

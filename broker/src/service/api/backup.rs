@@ -12,13 +12,11 @@ use stentor_api::Answers;
 use stentor_engine::{
     command,
     effect::Outcome,
-    key::{Class, Kind, Parts},
+    key::Class,
     ledger::{Ledger, upkeep},
     limits,
-    rows::Row,
 };
 use stentor_proto::{
-    Bytes,
     ids::{AppId, ConversationId, META_SHARD, ShardId, UserId},
     internal::{self, Command, RestoredRow},
     reason::Reason,
@@ -27,7 +25,7 @@ use stentor_proto::{
 use stentor_raft_store::{
     ReadError, SnapshotRows,
     changes::{Changes, Position},
-    snapshot::{Selection, put_row, rows_of},
+    snapshot::Selection,
 };
 use tokio::time::Instant;
 
@@ -75,22 +73,21 @@ pub(super) async fn read(node: &Node, asked: &ReadShardRequest) -> Result<Rows, 
     let rows = as_of_now(&hosted, &Selection { class, app: app.clone(), after: asked.after.clone() }).await?;
     check_end(node, &hosted, asked)?;
     // A position that cannot be used is no error: the caller gets all rows.
-    if let Some(since) = Position::decode(&asked.since).filter(|_| asked.with_ledgers) {
+    if let Some(since) = Position::decode(&asked.since) {
         let changes = hosted.reader.changes((class, app), since, asked.whole.clone()).await;
         check_end(node, &hosted, asked)?;
         if let Some(changes) = changes.map_err(|error| Reason::Unavailable.with(error.to_string()))? {
             return Ok(incremental(changes));
         }
     }
-    let (position, with_ledgers) = (Position::of(rows.applied()), asked.with_ledgers);
+    let position = Position::of(rows.applied());
     // Rows that end without a last chunk were cut short.
     Ok(Box::pin(stream::unfold(Some(rows), move |rows| async move {
         let mut rows = rows?;
         let cut_short = || ReadError::Stopped;
         match rows.next_chunk().await.and_then(|chunk| chunk.ok_or_else(cut_short)) {
             Ok(chunk) => {
-                let sent = if with_ledgers { chunk.rows } else { for_older_client(chunk.rows) };
-                let page = ReadShardResponse { rows: sent, position: position.encode(), ..Default::default() };
+                let page = ReadShardResponse { rows: chunk.rows, position: position.encode(), ..Default::default() };
                 Some((Ok(page), (!chunk.last).then_some(rows)))
             }
             Err(error) => Some((Err(refused(Reason::Unavailable.with(error.to_string()))), None)),
@@ -113,32 +110,7 @@ fn check_end(node: &Node, hosted: &HostedShard, asked: &ReadShardRequest) -> Res
     if view.slots.shard(shard).is_some_and(|placed| placed.slots.end == end && !placed.was_split) {
         return Ok(());
     }
-    let problem =
-        format!("shard {shard} has been split, so `end_slot` is required: use the `stentor` of 0.3.0 or later");
-    Err(Reason::UnsupportedVersion.with(problem))
-}
-
-/// Whether a client of 0.2.0, which fails on rows that it does not know, goes without this row: reports, audit records, and
-/// what a revocation leaves of a user without device passwords.
-fn is_omitted(key: &[u8], value: &[u8]) -> bool {
-    Parts::of(key).is_some_and(|parts| match parts.kind {
-        Kind::DevicePasswords => {
-            matches!(Row::decode(key, value), Ok(Row::DevicePasswords(row)) if row.passwords.is_empty())
-        }
-        kind => kind.class() == Some(Class::Ledger),
-    })
-}
-
-/// A damaged chunk stays as it is, for the caller to refuse.
-fn for_older_client(chunk: Bytes) -> Bytes {
-    let mut kept = Vec::with_capacity(chunk.len());
-    for row in rows_of(&chunk) {
-        let Ok((key, value)) = row else { return chunk.clone() };
-        if !is_omitted(key, value) {
-            put_row(key, value, &mut kept);
-        }
-    }
-    kept.into()
+    Err(Reason::UnsupportedVersion.with(format!("shard {shard} has been split, so `end_slot` is required")))
 }
 
 fn incremental(changes: Changes) -> Rows {
@@ -183,9 +155,6 @@ pub(super) async fn restore(node: &Node, parts: Vec<RestorePart>) -> Result<Vec<
 }
 
 async fn propose(node: &Node, command: &Command) -> Result<bool, Refusal> {
-    if command::since(command) > node.levels.active() {
-        return Err(Reason::Unavailable.with("the cluster follows the rules of an older release still"));
-    }
     let view = node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
     let slot = command::target_shard_slot(command).ok_or_else(|| Reason::Malformed.refusal())?;
     let shard = view.slots.shard_of(slot).ok_or_else(|| Reason::Unavailable.refusal())?;
@@ -222,7 +191,7 @@ fn part(part: RestorePart) -> Result<Command, Refusal> {
 pub(super) async fn note(node: &Node, request: NoteBackupRequest) -> Result<(), Refusal> {
     // A clock that is ahead must not make a backup look young for ever.
     let begun_ms = request.begun_ms.min(node.wall_ms());
-    let lineage = request.lineage.filter(|_| node.levels.active() >= command::LINEAGES).map(state::stored);
+    let lineage = request.lineage.map(state::stored);
     let command = command::note_backup(begun_ms, lineage);
     router::commit(node, META_SHARD, &command).await
 }

@@ -27,7 +27,7 @@ impl Access {
     pub(super) async fn read(cluster: &Cluster, state: &State) -> Result<Self, Failure> {
         let mut access = Self { now_ms: state.now_ms, ..Self::default() };
         state.apps.values().for_each(|app| access.add(&backed_up(app.clone())));
-        let mut next = (!state.access.version.0.is_empty()).then(Bytes::new);
+        let mut next = Some(Bytes::new());
         while let Some(after) = next {
             let (entries, after) = cluster.access_page(&state.access.broker, after).await?;
             entries.iter().for_each(|entry| access.add(entry));
@@ -78,9 +78,6 @@ impl Cluster {
     /// A page of revocations and suspensions, each as an app of its own, and the next page's `after`.
     pub(super) async fn access_page(&self, broker: &str, after: Bytes) -> Result<(Vec<App>, Bytes), Failure> {
         let page = self.page(broker, BackupStatePart::Access, after).await?;
-        let page = page.filter(|page| !page.access_version.is_empty());
-        let page =
-            page.ok_or_else(|| Failure::failed(format_args!("{broker} runs an older release now: try again")))?;
         Ok((page.apps.into_iter().map(backed_up).collect(), page.next))
     }
 }

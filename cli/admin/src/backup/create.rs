@@ -10,7 +10,7 @@ use super::{
 
 pub(super) async fn run(args: &CreateArgs, only: Option<&str>, output: Output) -> Result<(), Failure> {
     let place = open(&args.url, &args.key)?.dry_run(args.dry_run);
-    let cluster = Cluster::connect(&context::admin(&args.context)?).await?.only(only).await?;
+    let cluster = Cluster::connect(&context::admin(&args.context)?).await?.only(only);
     stentor_backup::check_scope(&place, only).await.map_err(failed)?;
     let status = crate::ask(cluster.api()).await?;
     // Before the settings are read: a backup has everything that was acknowledged by this time.
@@ -19,7 +19,7 @@ pub(super) async fn run(args: &CreateArgs, only: Option<&str>, output: Output) -
     if keep != args.keep {
         output.notice("this machine's clock is more than 5 minutes from the brokers': pruning waits until they agree");
     }
-    let known = About { file_store: args.store.open(&args.context)?, ..Box::pin(cluster.about(output)).await? };
+    let known = About { file_store: args.store.open(&args.context)?, ..Box::pin(cluster.about()).await? };
     // An older backup may be the only one that has the whole app.
     if let Some(app) = known.unfinished_apps.first()
         && keep.take().is_some()
@@ -39,11 +39,6 @@ pub(super) async fn run(args: &CreateArgs, only: Option<&str>, output: Output) -
     announce(manifest, output);
     if !manifest.is_partial() {
         cluster.note(manifest).await?;
-        if !has_lineage && only.is_none() && !cluster.note_exactly(manifest).await? {
-            output.notice(
-                "this machine's clock is ahead of the brokers': below apply level 5, later backups will not prune this one",
-            );
-        }
     }
     files::report_backup(&created, args.store.without_files, output)?;
     let mut pruned = Pruned::default();

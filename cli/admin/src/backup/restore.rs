@@ -21,7 +21,7 @@ use super::{
     failed, files, only_app, open,
     plan::{Plan, settings_words},
     sentence,
-    state::{AT_ONCE, State},
+    state::AT_ONCE,
 };
 use crate::ask;
 
@@ -48,7 +48,7 @@ pub(crate) async fn restore(args: RestoreArgs, for_app: Option<&str>, output: Ou
         if args.files_only {
             return Box::pin(only_files(&place, &manifest, store.as_ref(), output)).await;
         }
-        let cluster = Cluster::connect(&context::admin(&args.context)?).await?.only(manifest.app.as_deref()).await?;
+        let cluster = Cluster::connect(&context::admin(&args.context)?).await?.only(manifest.app.as_deref());
         let mode = Mode { merge: args.merge, dry_run: args.dry_run, needs_safeguards: true, wants_files };
         return Box::pin(all(&place, &manifest, &cluster, mode, store.as_ref(), output)).await;
     };
@@ -218,11 +218,10 @@ async fn only_compare(both: &Comparison<'_, Cluster>) -> Result<(Restored, Diffe
     Ok((Restored { conversations, kept, kept_count, users: totals.users, events: totals.events }, compared))
 }
 
-async fn put_settings(cluster: &Cluster, apps: &[App], state: &State, output: Output) -> Result<(), Failure> {
+async fn put_settings(cluster: &Cluster, apps: &[App], output: Output) -> Result<(), Failure> {
     let calls = apps.iter().map(|app| async move {
-        if !cluster.put_settings(app, state).await? {
-            let why = "the app is in use, needs its own admin or has old brokers";
-            output.notice(&format!("{why}, so it may lack {}", settings_words(app)));
+        if !cluster.put_settings(app).await? {
+            output.notice(&format!("the app is in use or needs its own admin, so it may lack {}", settings_words(app)));
         }
         Ok::<_, Failure>(())
     });
@@ -235,12 +234,8 @@ async fn write(
     output: Output,
 ) -> Result<(Restored, Differences), Failure> {
     let (place, manifest, cluster) = (both.place, both.manifest, both.cluster);
-    let is_empty = plan.resumes || !plan.has_conversations;
-    let is_current = cluster.begin_restore(if is_empty { manifest.source() } else { 0 }).await?;
-    if !is_current {
-        output.notice("below apply level 5, devices can miss messages in conversations that began after the backup");
-    }
-    let (is_paused, mut late) = (is_empty && is_current, Vec::new());
+    let (is_paused, mut late) = (plan.resumes || !plan.has_conversations, Vec::new());
+    cluster.begin_restore(if is_paused { manifest.source() } else { 0 }).await?;
     // One app is restored beside running gateways. What lets its devices and bots in comes after its rows.
     for app in plan.settings.iter_mut().filter(|_| is_paused && manifest.app.is_some()) {
         let (revocations, suspensions) = (std::mem::take(&mut app.revocations), std::mem::take(&mut app.suspensions));
@@ -248,10 +243,10 @@ async fn write(
         late.push(std::mem::replace(app, early));
     }
     for chunk in &manifest.access {
-        put_settings(cluster, &plan.missing_access(place, chunk).await?, &plan.state, output).await?;
+        put_settings(cluster, &plan.missing_access(place, chunk).await?, output).await?;
     }
     let Plan { state, mut existing, additions, settings, resumes, has_gone_on, .. } = plan;
-    put_settings(cluster, &settings, &state, output).await?;
+    put_settings(cluster, &settings, output).await?;
     drop(settings);
     for (app, kid) in state.extra_keys(manifest) {
         output.notice(&format!("the app `{app}` keeps the signing key `{kid}`, which the backup does not have"));
@@ -266,7 +261,7 @@ async fn write(
     let strictness = if is_paused { Strictness::Paused } else { Strictness::Running };
     let mut compared = both.differences(&existing, strictness).await.map_err(failed)?;
     compared.different_users.retain(|user, _| !additions.erased.contains(user));
-    put_settings(cluster, &late, &state, output).await?;
+    put_settings(cluster, &late, output).await?;
     if is_paused {
         // A cluster that lacks shards or apps, or differs, must not prune the backups that are right.
         let is_whole = !manifest.is_partial() && manifest.app.is_none() && manifest.unfinished_apps.is_empty();

@@ -1,11 +1,10 @@
-//! Reads and restores what a backup has of the meta shard: settings, revocations and the cluster's lineage. Brokers of
-//! 0.2.0 know only the apps' keys.
+//! Reads and restores what a backup has of the meta shard: settings, revocations and the cluster's lineage.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use bytes::Bytes;
 use stentor_backup::{About, AccessSource, App, AppKey, Hex, Lineage, Manifest, Revocation, Suspension};
-use stentor_cli_core::{api::refusal, failure::Failure, output::Output, unix_time};
+use stentor_cli_core::{api::refusal, failure::Failure, unix_time};
 use stentor_proto::{
     Message,
     ids::META_SHARD,
@@ -13,10 +12,10 @@ use stentor_proto::{
     reason::Reason,
     v1::{
         self, AppConfig, AppSettings, BackupLineage, BackupStatePart, GetBackupStateRequest, GetBackupStateResponse,
-        ListAppsRequest, NoteBackupRequest, PutAppRequest, RestoreSettingsRequest, SigningKey, StatusResponse,
+        NoteBackupRequest, RestoreSettingsRequest, SigningKey, StatusResponse,
     },
 };
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::timeout;
 
 use super::{
     access::Access,
@@ -26,16 +25,12 @@ use crate::ask;
 
 /// How long one broker may take to report its state.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a change of the meta shard may take to reach the brokers.
-pub(super) const SPREAD_TIMEOUT: Duration = Duration::from_secs(30);
-const NOTE_INTERVAL: Duration = Duration::from_millis(500);
 /// Revocations of one call, which is the most that a broker accepts.
 const REVOCATIONS: usize = 256;
 /// Calls about settings that are under way at a time.
 pub(super) const AT_ONCE: usize = 8;
 
 /// What a cluster's meta shard has.
-#[derive(Default)]
 pub(super) struct State {
     /// The apps have all their keys here, including development keys.
     pub(super) apps: BTreeMap<String, AppSettings>,
@@ -46,8 +41,6 @@ pub(super) struct State {
     /// Whether a restore of the whole cluster is unfinished.
     pub(super) is_restoring_all: bool,
     pub(super) restoring_apps: Vec<String>,
-    /// False if no broker reports retention and revocations.
-    pub(super) is_complete: bool,
     /// The names of the safeguards that are on.
     pub(super) safeguards: Vec<String>,
     /// The time by which a backup's revocations and suspensions have expired.
@@ -131,7 +124,7 @@ fn is_same_key(known: &SigningKey, other: &AppKey) -> bool {
     known.kid == other.kid && known.public_key_pem.trim() == other.public_key_pem.trim()
 }
 
-pub(super) fn has_reason(failure: &Failure, reason: Reason) -> bool {
+fn has_reason(failure: &Failure, reason: Reason) -> bool {
     failure.refusal().is_some_and(|refusal| refusal.reason == reason.code())
 }
 
@@ -178,34 +171,34 @@ pub(super) fn backed_up(settings: AppSettings) -> App {
 }
 
 impl Cluster {
-    /// A page of one broker's state. A broker of 0.3.0 sends all of it, and one of 0.2.0 `None`.
+    /// A page of one broker's state.
     pub(super) async fn page(
         &self,
         broker: &str,
         part: BackupStatePart,
         after: Bytes,
-    ) -> Result<Option<GetBackupStateResponse>, Failure> {
+    ) -> Result<GetBackupStateResponse, Failure> {
         let request = GetBackupStateRequest { part: part.into(), app: self.app.clone(), after };
         let silent = || Failure::failed(format_args!("{broker} does not answer"));
         let channel = self.brokers.get(broker).ok_or_else(silent)?.clone();
         let call = self.api().attempt::<admin::GetBackupState>(channel, request);
         match timeout(REQUEST_TIMEOUT, call).await.map_err(|_| silent())? {
-            Ok(response) => Ok(Some(response.into_inner())),
-            Err(status) if status.code() == tonic::Code::Unimplemented => Ok(None),
+            Ok(response) => Ok(response.into_inner()),
             Err(status) => Err(Failure::failed(format_args!("{broker}: {}", refusal(&status).message))),
         }
     }
 
     /// All pages of one broker.
-    async fn state_of(&self, broker: &str, part: BackupStatePart) -> Result<Option<State>, Failure> {
+    async fn state_of(&self, broker: &str, part: BackupStatePart) -> Result<State, Failure> {
         let (mut apps, mut after) = (BTreeMap::new(), Bytes::new());
-        while let Some(mut page) = self.page(broker, part, after).await? {
+        loop {
+            let mut page = self.page(broker, part, after).await?;
             apps.extend(page.apps.drain(..).map(|app| (app.app.clone(), app)));
             if !page.next.is_empty() {
                 after = page.next;
                 continue;
             }
-            return Ok(Some(State {
+            return Ok(State {
                 apps,
                 access: AccessSource { broker: broker.to_owned(), version: Hex(page.access_version.to_vec()) },
                 lineage: page.lineage.map(|BackupLineage { id, series, inherited_ms }| Lineage {
@@ -216,12 +209,10 @@ impl Cluster {
                 restoring: self.restoring(&page),
                 is_restoring_all: page.restoring != 0,
                 restoring_apps: page.restoring_apps.into_iter().map(|it| it.app).collect(),
-                is_complete: true,
                 safeguards: crate::safeguards::names(page.safeguards.unwrap_or_default(), true),
                 now_ms: 0,
-            }));
+            });
         }
-        Ok(None)
     }
 
     /// The cluster's lineage.
@@ -242,21 +233,15 @@ impl Cluster {
         let (mut failure, now_ms) = (None, super::clock::check(unix_time().as_millis() as u64, status).now_ms);
         for replica in replicas {
             match self.state_of(&replica.broker, part).await {
-                Ok(Some(state)) => return Ok(State { now_ms, ..state }),
-                Ok(None) => {}
+                Ok(state) => return Ok(State { now_ms, ..state }),
                 Err(error) => failure = Some(error),
             }
         }
-        failure.map_or(Ok(()), Err)?;
-        let apps = self.api().call::<admin::ListApps>(ListAppsRequest::default()).await?.apps.into_iter();
-        let apps = apps
-            .map(|v1::App { app, keys }| (app.clone(), AppSettings { app, keys, ..AppSettings::default() }))
-            .collect();
-        Ok(State { apps, now_ms, ..State::default() })
+        Err(failure.unwrap_or_else(|| Failure::failed("no broker reports a copy of the meta shard")))
     }
 
     /// What a manifest says about the cluster.
-    pub(super) async fn about(&self, output: Output) -> Result<About, Failure> {
+    pub(super) async fn about(&self) -> Result<About, Failure> {
         let status = ask(self.api()).await?;
         let state = self.state(&status).await?;
         if state.restoring != 0 || state.is_restoring_all {
@@ -265,9 +250,6 @@ impl Cluster {
         let app = Some(self.app.clone()).filter(|app| !app.is_empty());
         if app.is_some() && state.apps.is_empty() {
             return Err(Failure::Refused(Reason::WrongApp.with(format!("`admin apps` lists no app `{}`", self.app))));
-        }
-        if !state.is_complete {
-            output.notice("these brokers do not report retention and revocations, so the backup lacks them");
         }
         Ok(About {
             cluster_id: status.cluster_id.clone(),
@@ -291,22 +273,8 @@ impl Cluster {
         self.api().call::<admin::NoteBackup>(request).await.map(drop)
     }
 
-    /// Repeats [`Self::note`] until the cluster has the backup's exact time; false if it does not get there. Brokers
-    /// record no time ahead of their clock, and a cluster without a lineage recognizes its last backup by that time.
-    pub(super) async fn note_exactly(&self, backup: &Manifest) -> Result<bool, Failure> {
-        let deadline = Instant::now() + SPREAD_TIMEOUT;
-        while ask(self.api()).await?.backup_ms < backup.begun_ms {
-            if Instant::now() >= deadline {
-                return Ok(false);
-            }
-            sleep(NOTE_INTERVAL).await;
-            self.note(backup).await?;
-        }
-        Ok(true)
-    }
-
     /// Adds an app's settings. False if the cluster did not take all of them.
-    pub(super) async fn put_settings(&self, app: &App, state: &State) -> Result<bool, Failure> {
+    pub(super) async fn put_settings(&self, app: &App) -> Result<bool, Failure> {
         let revocations =
             app.revocations.iter().cloned().map(|Revocation { token, user, device, issued_ms, until_ms }| {
                 v1::Revocation { token: token.0.into(), user, device, issued_ms, until_ms }
@@ -321,9 +289,6 @@ impl Cluster {
             (rest.chain(rules(app)?).chain(Some(last).filter(|last| *last != named)).collect(), true);
         for settings in all {
             match self.api().call::<admin::RestoreSettings>(RestoreSettingsRequest { settings: Some(settings) }).await {
-                Err(failure) if has_reason(&failure, Reason::NotBuilt) => {
-                    return self.put_keys(app, state).await.map(|()| false);
-                }
                 Err(failure) if has_reason(&failure, Reason::WrongApp) => return Ok(false),
                 other => is_taken &= other.map(|taken| !taken.in_use && !taken.skipped)?,
             }
@@ -335,20 +300,9 @@ impl Cluster {
     pub(super) async fn put_rules(&self, app: &App) -> Result<bool, Failure> {
         let mut is_taken = true;
         for settings in rules(app)? {
-            match self.api().call::<admin::RestoreSettings>(RestoreSettingsRequest { settings: Some(settings) }).await {
-                Err(failure) if has_reason(&failure, Reason::NotBuilt) => return Ok(false),
-                other => is_taken &= !other?.skipped,
-            }
+            let request = RestoreSettingsRequest { settings: Some(settings) };
+            is_taken &= !self.api().call::<admin::RestoreSettings>(request).await?.skipped;
         }
         Ok(is_taken)
-    }
-
-    /// Creates an app in a cluster of 0.2.0.
-    async fn put_keys(&self, app: &App, state: &State) -> Result<(), Failure> {
-        if app.keys.is_empty() || state.app(&app.app).is_some() {
-            return Ok(());
-        }
-        let app = Some(v1::App { app: app.app.clone(), keys: signing_keys(app) });
-        self.api().call::<admin::PutApp>(PutAppRequest { app }).await.map(drop)
     }
 }

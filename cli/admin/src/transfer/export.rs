@@ -106,12 +106,9 @@ fn unknown(missing: &str) -> Failure {
     Failure::Refused(Reason::UnknownConversation.with(format!("there is no conversation `{missing}`")))
 }
 
-/// `None` if the user has set nothing, or the cluster has no push notifications yet.
+/// `None` if the user has set nothing.
 async fn push_settings(api: &Api, listed: &[Conversation]) -> Result<Option<Value>, Failure> {
-    let settings = match api.call::<stentor_proto::method::push::GetSettings>(Default::default()).await {
-        Err(Failure::Refused(refusal)) if refusal.reason == Reason::NotBuilt.code() => return Ok(None),
-        settings => settings?,
-    };
+    let settings = api.call::<stentor_proto::method::push::GetSettings>(Default::default()).await?;
     let mut value = push::settings(&settings);
     for Conversation { conversation, view, .. } in listed {
         if let Some(level) = view.as_ref().and_then(|view| push::level(view.push_level())) {
@@ -136,7 +133,7 @@ impl Export {
             if wanted.as_ref().is_some_and(|wanted| !wanted.contains(&id)) {
                 continue;
             }
-            let members = all_participants(api, &id).await?.unwrap_or_default().into_iter().map(|member| Member {
+            let members = all_participants(api, &id).await?.into_iter().map(|member| Member {
                 role: short(member.role().as_str_name(), "ROLE_"),
                 stays: vec![Span { from: member.since_seq, to: None }],
                 user: member.user,

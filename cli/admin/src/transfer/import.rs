@@ -5,14 +5,13 @@ use std::{collections::HashMap, io, sync::Arc};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use stentor_backup::Part;
 use stentor_cli_core::{api::Api, failure::Failure, output::Output};
-use stentor_engine::rules::{LEVEL_4, LEVEL_5};
 use stentor_files::Store;
 use stentor_files::inspect::{Inspector, InspectorConfig};
 use stentor_proto::{
-    ids::{AppId, ApplyLevel},
+    ids::AppId,
     method::{admin, conversations},
     reason::Reason,
-    v1::{GetAppConfigRequest, Refusal, RetentionRequest, ShowRequest, UpgradeRequest},
+    v1::{GetAppConfigRequest, Refusal, RetentionRequest, ShowRequest},
 };
 
 use super::{
@@ -56,19 +55,13 @@ pub(crate) async fn run(mut args: ImportArgs, for_app: Option<&str>, output: Out
         // A message then warns of its own file.
         warnings.dismiss(Caveat::Attachment);
     }
-    let retention_ms = match scope.api.call::<admin::Retention>(RetentionRequest::default()).await {
-        // The cluster is held at a level without retention.
-        Err(Failure::Refused(refusal)) if refusal.reason == Reason::NotBuilt.code() => 0,
-        response => response?.retention_ms,
-    };
+    let retention_ms = scope.api.call::<admin::Retention>(RetentionRequest::default()).await?.retention_ms;
     let cluster = scope.cluster("import, with --for-app").await?;
-    let level = ApplyLevel(cluster.api().call::<admin::Upgrade>(UpgradeRequest::default()).await?.active_level);
-    // Lower levels have no public conversations, and a guest could read a workspace's whole history.
-    args.private |= level < LEVEL_5 || accepts_guests(&scope.api).await?;
+    // A guest could read a workspace's whole history.
+    args.private |= accepts_guests(&scope.api).await?;
     let mut import = Import {
         args: &args,
         cluster,
-        level,
         reader: scope.reader().await?,
         admin: scope.api,
         people: People::new(users),
@@ -118,7 +111,6 @@ struct Import<'a> {
     reader: Api,
     /// Calls `Admin` for the app.
     admin: Api,
-    level: ApplyLevel,
     people: People,
     /// Conversations that exist, and wait for their update.
     existing: Vec<Survey>,
@@ -163,10 +155,10 @@ impl Import<'_> {
     /// Opens an input. It is converted again if the cluster has other ids for its people or conversations.
     async fn open(&mut self, input: &Input) -> Result<Opened, Failure> {
         let opened = input::open(input, self.args, &self.people.map)?;
-        if self.level < LEVEL_4 || opened.files.iter().all(|file| file.orphans.get().is_none()) {
+        if opened.files.iter().all(|file| file.orphans.get().is_none()) {
             return Ok(opened);
         }
-        let has_erased = self.level >= LEVEL_5 && self.people.read_erasures(self.cluster.api(), &self.app).await?;
+        let has_erased = self.people.read_erasures(self.cluster.api(), &self.app).await?;
         let apis = (&self.admin, &self.reader);
         let has_other_ids = self.people.look_up(apis, &opened, &self.args.id_prefix).await?;
         if has_erased || has_other_ids { input::open(input, self.args, &self.people.map) } else { Ok(opened) }
@@ -357,7 +349,6 @@ impl Import<'_> {
             reader: &self.reader,
             people: &self.people,
             files: self.store.as_ref().map(|store| (store, &self.inspector)),
-            level: self.level,
             dry_run: self.args.dry_run,
         };
         let (mut waiting, mut running) = (std::mem::take(&mut self.existing).into_iter(), FuturesUnordered::new());

@@ -10,7 +10,7 @@ pub(super) const VERSION: u32 = 1;
 /// Participants in one line; more stand in lines of their own.
 pub(super) const MEMBERS: usize = 1_000;
 
-/// The first line, and the last one. Both have the same form, since release 0.2.0 skips such a line anywhere.
+/// The first line, and the last one. Both have the same form.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Head {

@@ -4,14 +4,11 @@
 use std::collections::{BTreeSet, HashMap};
 
 use stentor_cli_core::{api::Api, failure::Failure};
-use stentor_engine::{
-    conversation::{append_imported, public},
-    key::Kind,
-};
+use stentor_engine::{conversation::public, key::Kind};
 use stentor_files::{Store, inspect::Inspector};
 use stentor_proto::{
     Bytes, Message,
-    ids::{ApplyLevel, UserId},
+    ids::UserId,
     internal::{AppendImported, FileRow, ImportedFile},
     method::{admin, conversations},
     reason::Reason,
@@ -62,7 +59,6 @@ pub(super) struct Updater<'a> {
     pub(super) reader: &'a Api,
     pub(super) people: &'a People,
     pub(super) files: Option<(&'a Store, &'a Inspector)>,
-    pub(super) level: ApplyLevel,
     pub(super) dry_run: bool,
 }
 
@@ -190,9 +186,7 @@ impl Attempt<'_> {
         let mut head = self.survey.conversation.head;
         let rows = self.survey.conversation.guard.rows(&mut head);
         let is_private = rows.iter().all(|(_, _, row)| public::since(Some(row)).is_none());
-        if self.updater.level < append_imported::SINCE {
-            Err(refused(Reason::NotBuilt, "adding to an imported conversation needs apply level 6"))
-        } else if shown.encrypted || head.encrypted_seq > 0 {
+        if shown.encrypted || head.encrypted_seq > 0 {
             Err(refused(Reason::AlreadyExists, "an import cannot add to an encrypted conversation"))
         } else if is_private && shown.permissions.as_ref().is_some_and(|permissions| permissions.public()) {
             Err(refused(Reason::AlreadyExists, "it is public here and private in the input; make it private first"))

@@ -25,14 +25,13 @@ use stentor_cli_core::{
     output::Output,
     unix_time,
 };
-use stentor_engine::apply::APP_REMOVAL;
 use stentor_proto::{
     ids::{AppId, UserId},
     method::{Method, admin, conversations},
     reason::Reason,
     v1::{
         App, AppConfig, AppLimits, ListRequest, Policy, PutAppRequest, RatePreset, RemoveAppRequest, RemoveAppResponse,
-        SetAppConfigRequest, SigningKey, StatusRequest, UpgradeRequest,
+        SetAppConfigRequest, SigningKey, StatusRequest,
     },
 };
 use stentor_transport::{
@@ -186,17 +185,6 @@ impl Operator {
             .filter(|app| app.app.starts_with(APP_PREFIX) && has_derived_key(app))
             .map(|app| app.app)
             .collect())
-    }
-
-    /// Fails unless the cluster can remove an app again.
-    pub(super) async fn check_level(&self) -> Result<(), Failure> {
-        let level = Api::new(&self.context)?.call::<admin::Upgrade>(UpgradeRequest::default()).await?.active_level;
-        if level >= APP_REMOVAL.0 {
-            return Ok(());
-        }
-        Err(Failure::Refused(Reason::NotBuilt.with(format!(
-            "the cluster is at apply level {level}, and could not remove the run's data; finish its upgrade first"
-        ))))
     }
 
     /// Creates a temporary app, and waits until the gateways accept its tokens.

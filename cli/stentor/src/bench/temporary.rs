@@ -16,7 +16,6 @@ use super::{
 pub(super) async fn run(run: &RunArgs, work: &Work, output: Output) -> Result<(), Failure> {
     let operator = Operator::new(&run.remote, run.dir.as_deref(), output)?;
     let (remote, cluster) = operator.describe(&run.metrics).await?;
-    operator.check_level().await?;
     let app = remote::new_app();
     let target = operator.target(remote, &app)?;
     for other in operator.apps().await? {

@@ -161,8 +161,7 @@ pub(crate) async fn ready(
         }
         let mut late = Vec::new();
         for node in waited_for {
-            let is_new = children.iter().any(|(name, _)| *name == node.name);
-            match says_ready(node, is_new).await? {
+            match says_ready(node).await? {
                 true => is_ready(),
                 false => late.push(node),
             }
@@ -184,12 +183,11 @@ fn has_ended(dir: &Path, node: &Node, children: &mut [(String, Child)]) -> bool 
     }
 }
 
-/// Whether the node says that it is ready: another one may answer at its port. A node of the first release, which may run
-/// already, does not say who it is.
-async fn says_ready(node: &Node, is_new: bool) -> Result<bool, Failure> {
+/// Whether the node says that it is ready: another one may answer at its port.
+async fn says_ready(node: &Node) -> Result<bool, Failure> {
     let http = node.http.ok_or_else(|| Failure::failed(format_args!("{} has no probes", node.name)))?;
     let Ok(told) = probe::readiness(http, PROBE_WITHIN).await else { return Ok(false) };
-    Ok(told.ready && (told.process == node.pid || (told.process.is_none() && !is_new)))
+    Ok(told.ready && told.process == node.pid)
 }
 
 /// Whether any node answers there.

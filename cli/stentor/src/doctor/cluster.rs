@@ -57,7 +57,7 @@ pub(super) async fn look(args: &ContextArgs) -> Vec<Finding> {
     findings
 }
 
-/// `None` if the brokers are of a release without safeguards.
+/// `None` if the call fails.
 async fn safeguards(api: &Api) -> Option<Finding> {
     let safeguards = api.call::<admin::GetSafeguards>(GetSafeguardsRequest {}).await.ok()?;
     let off = stentor_cli_admin::safeguards::names(safeguards, false);
@@ -199,7 +199,7 @@ fn disks(cluster: &StatusResponse) -> Finding {
     let figure = match known().min_by_key(|(_, disk)| disk.spare_bytes) {
         _ if !full.is_empty() => format!("new data is refused: {}", full.join(", ")),
         Some((name, disk)) => format!("room for at least {} MiB more, {name}", disk.spare_bytes >> 20),
-        None => "brokers of this release do not report them".to_owned(),
+        None => "no broker reports its disk".to_owned(),
     };
     Finding::new("disks", State::of(!full.is_empty(), is_filling), figure).explained(
         "Shards with a replica on a nearly full disk refuse sends with DISK_FULL.",
@@ -224,9 +224,6 @@ const CLOCK_REMEDY: &str = "synchronise it: systemctl enable --now systemd-times
 fn clocks(cluster: &StatusResponse, own_ms: i64, unsure: Duration) -> Finding {
     const CHECK: &str = "clocks";
     const WHY: &str = "Tokens and certificates are refused before their time or after it.";
-    if cluster.time_ms == 0 {
-        return Finding::new(CHECK, State::Ok, "brokers of this release do not say").explained(WHY, CLOCK_REMEDY);
-    }
     // Ahead of the broker that answered.
     let here = own_ms - cluster.time_ms as i64;
     let here = if here.unsigned_abs() <= unsure.as_millis() as u64 / 2 { 0 } else { here };
@@ -317,6 +314,5 @@ mod tests {
         // The broker that answers is the wrong one: everybody else is behind it.
         answered.nodes = vec![node("a", 0), node("b", -90_000), node("c", -90_001)];
         assert_eq!(judged(&answered, 910_000), (State::Problem, "a is 90.0 s ahead".into()));
-        assert_eq!(judged(&StatusResponse { time_ms: 0, ..well }, 5).0, State::Ok);
     }
 }

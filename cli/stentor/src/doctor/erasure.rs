@@ -8,7 +8,7 @@ use stentor_proto::{
 
 use super::finding::{Finding, State};
 
-/// `None` for brokers of an older release, and while one is down: the call would wait for its timeout.
+/// `None` while a broker is down: the call would wait for its timeout.
 pub(super) async fn check(api: &Api, cluster: &StatusResponse) -> Option<Finding> {
     if cluster.nodes.iter().any(|node| node.role == "broker" && node.state != "up") {
         return None;
@@ -18,8 +18,7 @@ pub(super) async fn check(api: &Api, cluster: &StatusResponse) -> Option<Finding
 
 fn judge(brokers: &[ScrubBacklog]) -> Option<Finding> {
     let is_over = |broker: &ScrubBacklog| broker.affordable_within_ms > broker.within_ms;
-    let known = brokers.iter().filter(|broker| broker.affordable_within_ms > 0);
-    let worst = known.max_by_key(|broker| (is_over(broker), broker.affordable_within_ms))?;
+    let worst = brokers.iter().max_by_key(|broker| (is_over(broker), broker.affordable_within_ms))?;
     let (within, affordable) = (rounded_up(worst.within_ms), rounded_up(worst.affordable_within_ms));
     let daily_gb = worst.daily_rewrite_bytes as f64 / 1e9;
     let figure = format!(
@@ -55,6 +54,5 @@ mod tests {
         let found = judge(&[broker("a", 24, 166), broker("b", 672, 200)]).unwrap();
         assert_eq!(found.figure, "a may rewrite 8000.0 GB a day to erase within 24h; its budget affords 7d");
         assert_eq!([found.state, judge(&[broker("a", 168, 166)]).unwrap().state], [State::Warning, State::Ok]);
-        assert!(judge(&[broker("older", 24, 0)]).is_none());
     }
 }

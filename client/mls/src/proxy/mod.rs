@@ -56,7 +56,6 @@ impl Device {
         {
             return self.keys(name, &rpc.request).unwrap_or_else(|| self.driver(name, &rpc.request));
         }
-        let is_rpc = matches!(call, Call::Rpc(_));
         match method::path_of(&call).unwrap_or_default() {
             conversations::Create::PATH => route::<conversations::Create, _>(call, |it| self.create(it)),
             conversations::Show::PATH => route::<conversations::Show, _>(call, |it| self.show(it)),
@@ -71,7 +70,7 @@ impl Device {
             messages::EndPoll::PATH => route::<messages::EndPoll, _>(call, |it| self.end_poll(it)),
             messages::Schedule::PATH => route::<messages::Schedule, _>(call, |it| self.schedule(it)),
             messages::Signal::PATH => route::<messages::Signal, _>(call, |it| self.signal(it)),
-            messages::History::PATH => route::<messages::History, _>(call, move |it| self.history(it, is_rpc)),
+            messages::History::PATH => route::<messages::History, _>(call, |it| self.history(it)),
             messages::ListReactions::PATH => route::<messages::ListReactions, _>(call, |it| self.list_reactions(it)),
             users::SetView::PATH => route::<users::SetView, _>(call, |it| self.set_view(it)),
             search_methods::Messages::PATH => route::<search_methods::Messages, _>(call, |it| self.search(it)),

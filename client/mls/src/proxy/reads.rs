@@ -1,11 +1,10 @@
 //! The reads of history and of the user's conversations. The server answers, and the vault supplies the content.
 
 use futures_util::future::try_join_all;
-use prost::Message;
 use stentor_proto::{
-    method::{Method, conversations, messages},
+    method::{conversations, messages},
     reason::Reason,
-    v1::{self, request::Call, response},
+    v1,
 };
 
 use crate::{
@@ -21,19 +20,9 @@ const CONCURRENT: usize = 8;
 const REACTIONS_PAGE: usize = 100;
 
 impl Device {
-    /// `is_rpc`: the request keeps that form, which makes an older gateway refuse a filter that it does not know.
-    pub(super) async fn history(&self, request: v1::HistoryRequest, is_rpc: bool) -> Result<v1::HistoryResponse> {
+    pub(super) async fn history(&self, request: v1::HistoryRequest) -> Result<v1::HistoryResponse> {
         let conversation = request.conversation.clone();
-        let mut page = if is_rpc {
-            let rpc = v1::Rpc { method: messages::History::PATH.into(), request: request.encode_to_vec().into() };
-            let page = match self.context.host.call(Call::Rpc(rpc)).await? {
-                response::Result::Rpc(bytes) => v1::HistoryResponse::decode(bytes).ok(),
-                other => messages::History::from_result(other),
-            };
-            page.ok_or_else(|| Reason::Damaged.with("the response is no page of history"))?
-        } else {
-            self.context.call::<messages::History>(request).await?
-        };
+        let mut page = self.context.call::<messages::History>(request).await?;
         let Some(row) = self.recognize(&conversation, &page.items).await? else { return Ok(page) };
         // Later events can be reactions to those of the page.
         let stalled = self.advance(&conversation, &[], page.head).await?;

@@ -44,8 +44,6 @@ const LAST_POLL_MS: u64 = 15 * 60 * 1_000;
 /// The pause after a conversation has failed. It doubles with each further failure.
 const FIRST_RETRY_MS: u64 = 5_000;
 const LAST_RETRY_MS: u64 = 80_000;
-/// The pause while the cluster is not upgraded.
-const UPGRADE_MS: u64 = 10 * 60 * 1_000;
 
 #[derive(Default)]
 pub(crate) struct Resends {
@@ -61,7 +59,6 @@ struct Schedule {
     poll_ms: u64,
     /// The time from that poll to the next.
     interval_ms: u64,
-    paused_until_ms: u64,
     /// The latest pause after a failure; 0 after a success.
     retry_ms: u64,
 }
@@ -111,12 +108,8 @@ impl Device {
         if connected {
             *self.resends.schedule.lock() = Schedule::default();
         }
-        let (now_ms, paused_until_ms) = (self.context.host.now_ms(), self.resends.schedule.lock().paused_until_ms);
         if !self.identity.is_approved() {
             return Ok(u64::MAX);
-        }
-        if now_ms < paused_until_ms {
-            return Ok(paused_until_ms);
         }
         let result = self.work().await;
         let (now_ms, mut schedule) = (self.context.host.now_ms(), self.resends.schedule.lock());
@@ -126,10 +119,6 @@ impl Device {
                 Ok(schedule.poll_ms)
             }
             Ok(Progress::Unfinished) => Ok(now_ms),
-            Err(error) if needs_upgrade(&error) => {
-                schedule.paused_until_ms = now_ms.saturating_add(UPGRADE_MS);
-                Ok(schedule.paused_until_ms)
-            }
             Err(Error::Refused(_)) => {
                 schedule.retry_ms = (2 * schedule.retry_ms).clamp(FIRST_RETRY_MS, LAST_RETRY_MS);
                 Ok(now_ms.saturating_add(schedule.retry_ms))
@@ -229,11 +218,6 @@ pub(crate) async fn note_import(context: &Context, batch: &mut Batch, conversati
     }
 }
 
-/// Whether the cluster or the gateway is too old for resends.
-fn needs_upgrade(error: &Error) -> bool {
-    error.is(Reason::NotBuilt) || error.is(Reason::Malformed)
-}
-
 impl Turn<'_> {
     fn is_over(&self) -> bool {
         self.device.context.host.now_ms().abs_diff(self.began_ms) >= TURN_MS
@@ -244,7 +228,7 @@ impl Turn<'_> {
         let (context, conversation) = (&self.device.context, self.conversation);
         let mut marks = Marks::of(context, conversation).await?;
         let progress = match self.attempt(&mut marks).await {
-            Err(error) if needs_upgrade(&error) || !self.device.identity.is_approved() => return Err(error),
+            Err(error) if !self.device.identity.is_approved() => return Err(error),
             result => unless_final(result)?.unwrap_or(Progress::Done),
         };
         if progress == Progress::Done {

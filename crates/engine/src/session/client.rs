@@ -207,8 +207,6 @@ struct Limits {
     in_flight: usize,
     /// Sends in one run; 0 where the gateway knows none.
     run_sends: usize,
-    /// The gateway enforces the address of a signal.
-    addressed_signals: bool,
 }
 
 /// Moments and deadlines, in ms of the caller's clock.
@@ -334,8 +332,6 @@ impl<S, R> DeviceSession<S, R> {
     pub fn signal(&mut self, signal: v1::Signal) -> bool {
         let refusal = if self.phase != Phase::Open {
             Reason::Unavailable.with("the device is not connected")
-        } else if !signal.to_user.is_empty() && !self.limits.addressed_signals {
-            Reason::NotBuilt.with("the gateway would send an addressed signal to everybody; it must be upgraded")
         } else if self.control.len() >= limits::SIGNALS_WAITING {
             Reason::Overloaded.with("too many frames wait for the connection")
         } else {

@@ -21,7 +21,7 @@ const MAX_PAGE_BYTES: u64 = 1024 * 1024;
 pub struct Readiness {
     /// Whether callers should be sent there.
     pub ready: bool,
-    /// The process that answers; nodes of the first release do not say.
+    /// The process that answers, if it is a node.
     pub process: Option<u32>,
 }
 

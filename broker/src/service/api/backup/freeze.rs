@@ -23,7 +23,6 @@ pub(crate) async fn set(
     metadata: &MetadataMap,
     request: FreezeAppRequest,
 ) -> Result<FreezeAppResponse, Refusal> {
-    api.handlers().check_level(command::APP_RESTORES)?;
     if !api.may_set_limits(metadata) {
         return Err(operator_only("freeze an app"));
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use stentor_engine::{meta::is_in_force, rules::LEVEL_6};
+use stentor_engine::meta::is_in_force;
 use stentor_proto::{
     Bytes, Message,
     ids::AppId,
@@ -47,12 +47,12 @@ pub(crate) async fn get(node: &Node, request: GetBackupStateRequest) -> Result<G
         restoring: view.restoring,
         safeguards: Some(view.safeguards),
         next,
-        access_version: if view.level >= LEVEL_6 { version.concat().into() } else { Bytes::new() },
+        access_version: version.concat().into(),
         restoring_apps: restoring_apps.collect(),
     })
 }
 
-/// Everything, as the command line of 0.3.0 expects it.
+/// Everything in one response, for a request without `part`.
 async fn unpaged(node: &Node, view: &MetaView, only: Option<&str>) -> Result<Vec<AppSettings>, Refusal> {
     let (apps, _) = settings_page(view, only, (&[], UNPAGED_BYTES), node.wall_ms());
     let (mut bytes, mut after) = (apps.iter().map(Message::encoded_len).sum::<usize>(), Bytes::new());
@@ -70,8 +70,7 @@ async fn unpaged(node: &Node, view: &MetaView, only: Option<&str>) -> Result<Vec
         }
         after = next;
     }
-    let problem = "the settings exceed 32 MiB, so `part` is required: use the `stentor` of the brokers' release";
-    Err(Reason::UnsupportedVersion.with(problem))
+    Err(Reason::UnsupportedVersion.with("the settings exceed 32 MiB, so `part` is required"))
 }
 
 fn settings_page(view: &MetaView, only: Option<&str>, (after, max_bytes): (&[u8], usize), now_ms: u64) -> Page {

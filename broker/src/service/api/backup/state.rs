@@ -5,9 +5,7 @@
 use std::time::Duration;
 
 use futures_util::{StreamExt, TryStreamExt, future::try_join_all, stream};
-use stentor_engine::{
-    command, consumer_groups, ledger::DEFAULT_RETENTION_MS, push, rescue::floor, rules::LEVEL_5, webhook,
-};
+use stentor_engine::{command, consumer_groups, ledger::DEFAULT_RETENTION_MS, push, rescue::floor, webhook};
 use stentor_proto::{
     Bytes, Message,
     ids::{AppId, META_SHARD, ShardId},
@@ -44,7 +42,6 @@ pub(crate) async fn set_restore(
     metadata: &MetadataMap,
     request: SetRestoreStateRequest,
 ) -> Result<SetRestoreStateResponse, Refusal> {
-    api.handlers().check_level(command::LINEAGES)?;
     let view = api.node.meta.view().ok_or_else(|| Reason::Unavailable.refusal())?;
     if let Some(app) = super::app_filter(&request.app)? {
         Box::pin(set_app_restore(api, (admin, metadata), (&view, &app), request)).await?;
@@ -82,7 +79,6 @@ async fn set_app_restore(
     (view, app): (&MetaView, &AppId),
     request: SetRestoreStateRequest,
 ) -> Result<(), Refusal> {
-    api.handlers().check_level(command::APP_RESTORES)?;
     let (source, known) = (request.source, view.restoring_apps.get(app.as_str()).copied());
     if view.restoring != 0 {
         if source != 0 || request.skip_seqs {
@@ -163,9 +159,6 @@ pub(crate) async fn restore_settings(
     let (node, app) = (&api.node, AppId::from_field("app", &settings.app)?);
     Reason::Malformed.at_most("revocations", settings.revocations.len(), MAX_REVOCATIONS, "entries")?;
     Reason::Malformed.at_most("suspensions", settings.suspensions.len(), MAX_REVOCATIONS, "entries")?;
-    if settings.config.is_some() || !settings.suspensions.is_empty() || !settings.integrations.is_empty() {
-        api.handlers().check_level(LEVEL_5)?;
-    }
     let (is_operator, mut config) = (api.is_operator(metadata), settings.config.unwrap_or_default());
     config.tokens = config.tokens.map(|rules| token_rules::restored(node, &app, rules, is_operator)).transpose()?;
     let (of_caller, suspensions): (Vec<_>, Vec<_>) =

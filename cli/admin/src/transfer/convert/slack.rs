@@ -210,7 +210,7 @@ impl Export<'_, '_> {
         let is_private = ["is_private", "is_group", "is_mpim", "is_im"].iter().any(|key| about[*key] == true);
         let is_public = file_name(list) == "channels.json" && !is_private;
         if is_public && self.all_private {
-            let warning = "a public channel becomes private: with --private, in an app with guests, or below level 5";
+            let warning = "a public channel becomes private: with --private, or in an app with guests";
             self.writer.warnings.add_general(Caveat::Changed, warning);
         }
         let stable_id = (!id.is_empty()).then(|| self.writer.users.source_id(id));

@@ -90,7 +90,6 @@ impl<S, R> DeviceSession<S, R> {
             frame_bytes: welcome.max_frame_bytes as usize,
             in_flight: (welcome.max_in_flight as usize).max(1),
             run_sends: welcome.max_run_sends as usize,
-            addressed_signals: welcome.addressed_signals,
         };
         self.outputs.push_back(Output::Welcome(welcome));
         self.resume(now);
