@@ -89,7 +89,7 @@ async fn own_address(local: SocketAddr, configured: Option<&Address>, seeds: &[A
 async fn run(gossip: Gossip, socket: Datagrams) {
     let mut buffer = Box::new([0; MAX_BYTES]);
     loop {
-        let due = gossip.step(|out, key| socket.send(key, &out.bytes, &out.to));
+        let due = gossip.step(|out, key| socket.send(key, &out.bytes, out.to));
         tokio::select! {
             received = socket.receive(&mut buffer) => {
                 // Linux tells here that an earlier datagram reached nobody.
@@ -147,7 +147,7 @@ impl Gossip {
         let detours = std::mem::take(&mut *self.0.detours.lock());
         if let Some(key) = key {
             out.iter().for_each(|out| send(out, &key));
-            detours.into_iter().for_each(|(to, bytes)| send(&Outgoing { to: [to].into(), bytes }, &key));
+            detours.into_iter().for_each(|(to, bytes)| send(&Outgoing { to, bytes }, &key));
         }
         // Time is counted in whole ms: what is due now is done in the next one.
         self.0.started + Duration::from_millis(due_ms.max(now_ms + 1))

@@ -15,7 +15,7 @@ use crate::Gossip;
 
 /// How long a reader waits for a home. A dead one is replaced sooner.
 const KNOWN_WITHIN: Duration = Duration::from_secs(8);
-/// A user can also become known without a change, when the last node has told its release.
+/// A user can also become known without a change, when the last node has greeted this one.
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
 
 #[derive(Default)]

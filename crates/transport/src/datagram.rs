@@ -53,15 +53,13 @@ impl Datagrams {
         self.local
     }
 
-    /// Seals a message once and sends it to all of these.
-    pub fn send(&self, key: &Bytes, message: &[u8], to: &[SocketAddr]) {
+    /// Seals a message and sends it.
+    pub fn send(&self, key: &Bytes, message: &[u8], to: SocketAddr) {
         let Some(sealed) = self.sealer.seal(key, message) else { return };
-        for to in to {
-            // A full buffer or a node that is gone: the same as a loss on the way.
-            match &self.socket {
-                Socket::Real(socket) => drop(socket.try_send_to(&sealed, self.reachable(*to))),
-                Socket::Simulated(socket) => socket.send(&sealed, *to),
-            }
+        // A full buffer or a node that is gone: the same as a loss on the way.
+        match &self.socket {
+            Socket::Real(socket) => drop(socket.try_send_to(&sealed, self.reachable(to))),
+            Socket::Simulated(socket) => socket.send(&sealed, to),
         }
     }
 
@@ -120,19 +118,17 @@ mod tests {
     const KEY: Bytes = Bytes::from_static(&[7; KEY_BYTES]);
 
     #[tokio::test]
-    async fn datagrams_go_from_one_to_many() {
+    async fn a_sealed_datagram_arrives_and_opens() {
         let bind = |salt| Datagrams::bind((Ipv4Addr::LOCALHOST, 0).into(), [salt; SALT_BYTES]).unwrap();
-        let (from, to) = (bind(1), [bind(2), bind(3)]);
+        let (from, to) = (bind(1), bind(2));
         // Before its runtime has looked at a socket it sends nothing.
         let Socket::Real(socket) = &from.socket else { unreachable!() };
         socket.writable().await.unwrap();
-        from.send(&KEY, b"hello", &to.each_ref().map(Datagrams::local_addr));
-        for to in &to {
-            let mut buffer = [0; MAX_BYTES];
-            let datagram = to.receive(&mut buffer).await.unwrap();
-            assert_eq!(open(&[KEY], datagram).unwrap(), &b"hello"[..]);
-        }
+        from.send(&KEY, b"hello", to.local_addr());
+        let mut buffer = [0; MAX_BYTES];
+        let datagram = to.receive(&mut buffer).await.unwrap();
+        assert_eq!(open(&[KEY], datagram).unwrap(), &b"hello"[..]);
         let any = SocketAddr::from((Ipv4Addr::UNSPECIFIED, 5));
-        assert_eq!(address_towards(any, to[0].local_addr()).unwrap(), SocketAddr::from((Ipv4Addr::LOCALHOST, 5)));
+        assert_eq!(address_towards(any, to.local_addr()).unwrap(), SocketAddr::from((Ipv4Addr::LOCALHOST, 5)));
     }
 }

@@ -8,7 +8,7 @@ use super::{
     Device, Gossip,
     buckets::{NodeId, node_id},
     notices::KEPT,
-    record::Entry,
+    own::Own,
     user_key,
 };
 
@@ -38,8 +38,8 @@ impl Listing {
         }
     }
 
-    fn scan<'a>(&mut self, app: &str, mut records: impl Iterator<Item = (&'a str, &'a Entry)>) {
-        let prefix = user_key(app, "");
+    fn scan(&mut self, app: &str, own: &Own) {
+        let (prefix, mut records) = (user_key(app, ""), own.entries());
         let here = records.by_ref().take(LOOKED_AT).filter(|(_, entry)| entry.is_here());
         here.filter_map(|(key, _)| key.strip_prefix(&prefix)).for_each(|user| self.add(user.to_owned()));
         self.more |= records.next().is_some();
@@ -50,15 +50,13 @@ impl Gossip {
     /// A watched user's connected devices, by [`Device::id`], each with the name of its node.
     pub fn connections(&self, key: &str) -> BTreeMap<u64, (String, Device)> {
         let view = self.watched.view(key).unwrap_or_default();
-        let has = |entry: Option<&Entry>, device: &Device| entry.is_some_and(|entry| entry.devices.contains(device));
         let gateway = |device: &Device| {
-            if has(self.own.get(key), device) {
+            if self.own.get(key).is_some_and(|entry| entry.devices.contains(device)) {
                 return Some(self.own.card());
             }
             let mut viewed = view.devices.iter().map(Device::from_proto).zip(&view.gateways);
-            let id = viewed.find(|(viewed, _)| viewed == device).map(|(_, id)| *id);
-            let mut copies = self.copies.iter();
-            copies.find(|(addr, copy)| Some(node_id(**addr)) == id || has(copy.get(key), device))?.1.card.as_ref()
+            let (_, id) = viewed.find(|(viewed, _)| viewed == device)?;
+            self.others.iter().find(|(addr, _)| node_id(**addr) == *id)?.1.card.as_ref()
         };
         let here = self.see(key).unwrap_or_default().devices.into_iter().filter(Device::is_here);
         here.filter_map(|device| Some((device.id, (gateway(&device)?.name.clone(), device)))).collect()
@@ -68,11 +66,10 @@ impl Gossip {
     pub fn list_connected(&mut self, app: &str, limit: usize) -> u64 {
         self.listed += 1;
         let mut listing = Listing::new(limit);
-        listing.scan(app, self.own.entries());
-        listing.scan(app, self.copies.values().filter(|copy| copy.down.is_none()).flat_map(|copy| copy.entries()));
+        listing.scan(app, &self.own);
         let query = ConnectedQuery { id: self.listed, app: app.to_owned(), limit: listing.limit as u32 };
         for (&id, peer) in self.peers.iter_mut().filter(|(id, _)| **id != self.id) {
-            let card = self.copies.get(&peer.addr).and_then(|copy| copy.card.as_ref());
+            let card = self.others.get(&peer.addr).and_then(|other| other.card.as_ref());
             if card.is_some_and(|card| matches!(&*card.role, "broker" | "worker")) {
                 continue;
             }
@@ -101,7 +98,7 @@ impl Gossip {
     pub(super) fn reply(&mut self, to: NodeId, query: &ConnectedQuery) {
         let Some(peer) = self.peers.get_mut(&to).filter(|peer| peer.session.fixed.len() < KEPT) else { return };
         let mut listing = Listing::new(query.limit as usize);
-        listing.scan(&query.app, self.own.entries());
+        listing.scan(&query.app, &self.own);
         let (id, more) = (query.id, listing.more);
         let users = listing.users.into_iter().chain([String::new()]);
         peer.session.fixed.extend(users.map(|user| Kind::Reply(ConnectedReply { id, user, more })));

@@ -13,7 +13,6 @@ use stentor_proto::{
 use super::{
     Gossip,
     buckets::{Buckets, Homes, NodeId, bucket_of, node_id},
-    copy::Protocol,
     link::{Link, MAX_WINDOW},
     peer::{Peer, Peers, Session, Tables},
     record::Entry,
@@ -78,12 +77,10 @@ impl Gossip {
     }
 
     pub(super) fn take_packet(&mut self, now_ms: u64, wall_ms: u64, from: SocketAddr, packet: PresenceLink) {
-        let Some(copy) = self.copies.get_mut(&from).filter(|copy| copy.down.is_none()) else {
+        let Some(other) = self.others.get_mut(&from).filter(|other| other.is_up()) else {
             return self.meet(now_ms, wall_ms, from);
         };
-        if copy.protocol != Protocol::Homes {
-            self.stop_broadcast(from);
-        }
+        other.has_greeted = true;
         let id = node_id(from);
         if self.peers.get_mut(&id).is_some_and(|peer| peer.link.greet(&packet)) {
             self.end_session(now_ms, wall_ms, id);
@@ -110,7 +107,7 @@ impl Gossip {
         session.is_heard = true;
         match item {
             Kind::Card(card) => {
-                self.copies.entry(*addr).or_default().card = Some(card);
+                self.others.entry(*addr).or_default().card = Some(card);
                 self.stale.homes = true;
             }
             Kind::Roster(roster) => (session.roster, self.stale.complete) = (roster, true),
@@ -219,13 +216,13 @@ impl Gossip {
             return self.check_complete();
         }
         for packet in packets {
-            self.send([addr].into(), datagram::Message::Link(packet));
+            self.send(addr, datagram::Message::Link(packet));
         }
     }
 
     fn choose_homes(&mut self) {
-        let up = self.copies.iter().filter(|(_, copy)| copy.down.is_none() && copy.protocol == Protocol::Homes);
-        let others = up.filter_map(|(&addr, copy)| Some((rank(copy.card.as_ref()?), node_id(addr))));
+        let up = self.others.iter().filter(|(_, other)| other.is_up());
+        let others = up.filter_map(|(&addr, other)| Some((rank(other.card.as_ref()?), node_id(addr))));
         let all: Vec<(_, NodeId)> = others.chain([(rank(self.own.card()), self.id)]).collect();
         let lowest = all.iter().map(|(rank, _)| *rank).min();
         let nodes = all.into_iter().filter(|(rank, _)| Some(*rank) == lowest).map(|(_, id)| id).collect();

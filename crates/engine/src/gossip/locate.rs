@@ -15,7 +15,7 @@ impl Gossip {
     /// Up to half of the list is one gateway of each other region, so that a device can leave a region that fails. That may be
     /// one that seems down, since this region may be the one that is cut off.
     pub fn locate(&self, (region, zone): (&str, &str), seed: u64, most: usize, with_own: bool) -> Vec<&NodeCard> {
-        let others = self.copies.values().filter_map(|copy| Some((copy.card.as_ref()?, copy.down.is_some())));
+        let others = self.others.values().filter_map(|other| Some((other.card.as_ref()?, !other.is_up())));
         let own = with_own.then(|| (self.own.card(), false));
         let all = own.into_iter().chain(others).filter(|(card, _)| !card.draining && !card.devices.is_empty());
         let mut groups: BTreeMap<_, Vec<&NodeCard>> = BTreeMap::new();
@@ -68,7 +68,7 @@ mod tests {
                 connections,
                 ..NodeCard::default()
             };
-            gossip.copies.entry(SocketAddr::from(([127, 0, 0, 1], port))).or_default().card = Some(card);
+            gossip.others.entry(SocketAddr::from(([127, 0, 0, 1], port))).or_default().card = Some(card);
         }
         gossip
     }
@@ -91,10 +91,10 @@ mod tests {
     fn each_other_region_has_a_place_also_if_it_seems_down() {
         let names = ["a1", "a2", "a3", "a4", "b1", "b2", "c1"];
         let mut gossip = gossip(&names.map(|name| (name, if name == "a2" { "x" } else { "y" }, 0)));
-        for copy in gossip.copies.values_mut() {
-            let card = copy.card.as_mut().unwrap();
+        for other in gossip.others.values_mut() {
+            let card = other.card.as_mut().unwrap();
             card.region = card.name[..1].into();
-            copy.down = (card.region == "b").then_some((0, 0));
+            other.down_ms = (card.region == "b").then_some(0);
         }
         for seed in 0..50 {
             let found = gossip.locate(("a", "x"), seed, 4, false);
@@ -106,11 +106,11 @@ mod tests {
     #[test]
     fn who_cannot_be_reached_or_goes_away_is_not_named() {
         let mut gossip = gossip(&[("a", "", 0), ("b", "", 0), ("c", "", 0)]);
-        let mut copies = gossip.copies.values_mut();
-        copies.next().unwrap().down = Some((0, 0));
-        copies.next().unwrap().card.as_mut().unwrap().draining = true;
-        copies.next().unwrap().card.as_mut().unwrap().devices.clear();
-        drop(copies);
+        let mut others = gossip.others.values_mut();
+        others.next().unwrap().down_ms = Some(0);
+        others.next().unwrap().card.as_mut().unwrap().draining = true;
+        others.next().unwrap().card.as_mut().unwrap().devices.clear();
+        drop(others);
         assert!(gossip.locate(("", ""), 1, 4, true).is_empty());
         gossip.set_card(NodeCard { devices: "own:7443".into(), ..NodeCard::default() });
         assert_eq!((gossip.locate(("", ""), 1, 4, true).len(), gossip.locate(("", ""), 1, 4, false).len()), (1, 0));

@@ -5,13 +5,10 @@
 //! Times are in ms of the caller's monotonic clock, except `wall_ms`, which is for display.
 //!
 //! The homes are the gateways that are up and do not drain; without any, the other nodes serve. Of two records of one
-//! device, the higher session number counts, then the later connection. A node greets a new member with both
-//! `PresenceLink` and `Want`, and the response selects links or the protocol of 0.2.0.
+//! device, the higher session number counts, then the later connection.
 
-mod broadcast;
 mod buckets;
 mod connections;
-mod copy;
 mod exchange;
 mod home;
 pub mod keys;
@@ -31,7 +28,6 @@ mod watched;
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::{IpAddr, SocketAddr},
-    sync::Arc,
 };
 
 use bytes::Bytes;
@@ -41,11 +37,15 @@ use stentor_proto::{
     v1::PresenceState,
 };
 
+pub use self::{
+    buckets::slot_of,
+    notices::profile_topic,
+    record::{Device, app_of, device_hash, user_key},
+    seen::Seen,
+};
 use self::{
-    broadcast::Broadcast,
     buckets::{Buckets, Homes, NodeId, bucket_of, node_id},
     connections::Listing,
-    copy::{Copy, Protocol},
     exchange::{Stale, session_for},
     home::Home,
     link::Link,
@@ -56,12 +56,6 @@ use self::{
     roster::Comparison,
     watched::Watched,
 };
-pub use self::{
-    buckets::slot_of,
-    notices::profile_topic,
-    record::{Device, app_of, device_hash, user_key},
-    seen::Seen,
-};
 
 /// Bytes of a datagram before it is sealed: it then fits into the packets of any network.
 pub const DATAGRAM_BYTES: usize = 1_200;
@@ -69,7 +63,7 @@ pub const DATAGRAM_BYTES: usize = 1_200;
 const AROUND_BYTES: usize = 40;
 /// How long a device whose connection ended may take to come back before it is told as gone, in ms.
 pub const LINGER_MS: u64 = 5_000;
-/// How often users who left are forgotten, in ms. Copies that are being made must not begin anew all the time.
+/// How often users who left are forgotten, in ms.
 const FORGET_EVERY_MS: u64 = 30_000;
 /// How long a node that is gone is remembered with its users, in ms.
 const NODE_KEPT_MS: u64 = 60_000;
@@ -80,21 +74,6 @@ const START_MS: u64 = 3_000;
 /// The least time between two introductions to nodes that know this one but are unknown here, in ms.
 const MEET_EVERY_MS: u64 = 20;
 
-/// What tests change.
-#[derive(Debug, Clone, Copy)]
-pub struct Options {
-    /// False: the node speaks only the protocol of 0.2.0.
-    pub has_homes: bool,
-    /// The most users that it keeps while it copies the records of nodes without homes.
-    pub copied_users: usize,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self { has_homes: true, copied_users: 2_000_000 }
-    }
-}
-
 /// The users of whom a node keeps something, by the reason. One user can count in several.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Counts {
@@ -104,15 +83,13 @@ pub struct Counts {
     pub homed: usize,
     /// Watched or followed here.
     pub watched: usize,
-    /// At nodes of earlier releases.
-    pub copied: usize,
 }
 
 /// A datagram to be sealed, and who gets it.
 #[derive(Debug, Clone)]
 pub struct Outgoing {
-    /// All of them get the same.
-    pub to: Arc<[SocketAddr]>,
+    /// The receiver.
+    pub to: SocketAddr,
     /// At most [`DATAGRAM_BYTES`], but for a user with all that one can have.
     pub bytes: Bytes,
 }
@@ -128,6 +105,22 @@ pub struct Node {
     pub is_up: bool,
 }
 
+/// What this node keeps of another one.
+#[derive(Default)]
+struct Other {
+    card: Option<NodeCard>,
+    /// Since when the node is gone.
+    down_ms: Option<u64>,
+    /// False while only the membership protocol has reported it.
+    has_greeted: bool,
+}
+
+impl Other {
+    fn is_up(&self) -> bool {
+        self.down_ms.is_none()
+    }
+}
+
 /// A device that has gone, unless it comes back.
 struct Leaving {
     key: Box<str>,
@@ -138,9 +131,8 @@ struct Leaving {
 pub struct Gossip {
     addr: SocketAddr,
     id: NodeId,
-    options: Options,
     members: Members,
-    copies: BTreeMap<SocketAddr, Copy>,
+    others: BTreeMap<SocketAddr, Other>,
     up: Vec<SocketAddr>,
     /// A hash of `up` and this node.
     roster: u64,
@@ -159,7 +151,6 @@ pub struct Gossip {
     /// The buckets in which this node has the records of all peers.
     complete: Buckets,
     stale: Stale,
-    broadcast: Broadcast,
     forget_ms: u64,
     leaving: BTreeMap<(u64, u64), Leaving>,
     left: u64,
@@ -177,19 +168,13 @@ pub struct Gossip {
 impl Gossip {
     /// A node that others reach at `addr`, and that knows nobody yet. `epoch` is when its process began, by the wall clock.
     pub fn new(addr: SocketAddr, epoch: u64, seed: u64) -> Self {
-        Self::with_options(addr, epoch, seed, Options::default())
-    }
-
-    /// As [`Self::new`].
-    pub fn with_options(addr: SocketAddr, epoch: u64, seed: u64, options: Options) -> Self {
         let id = node_id(addr);
         let homes = Homes::new(id);
         Self {
             addr,
             id,
-            options,
             members: Members::new(addr, epoch, seed),
-            copies: BTreeMap::new(),
+            others: BTreeMap::new(),
             up: Vec::new(),
             roster: id,
             comparison: Comparison::default(),
@@ -197,7 +182,7 @@ impl Gossip {
             seek_ms: 0,
             meet_ms: 0,
             is_starting: true,
-            own: Own::new(epoch),
+            own: Own::default(),
             home: Home::default(),
             watched: Watched::default(),
             stale: Stale { buckets: homes.buckets_at(id), ..Stale::default() },
@@ -205,7 +190,6 @@ impl Gossip {
             peers: [(id, Peer::new(addr, Link::local()))].into(),
             link_id: epoch << 16,
             complete: Buckets::default(),
-            broadcast: Broadcast::default(),
             forget_ms: FORGET_EVERY_MS,
             leaving: BTreeMap::new(),
             left: 0,
@@ -263,22 +247,21 @@ impl Gossip {
     pub fn nodes(&self) -> Vec<Node> {
         let own = Node { addr: self.addr, card: self.own.card().clone(), is_up: true };
         let others = self
-            .copies
+            .others
             .iter()
-            .filter_map(|(&addr, copy)| Some(Node { addr, card: copy.card.clone()?, is_up: copy.down.is_none() }));
+            .filter_map(|(&addr, other)| Some(Node { addr, card: other.card.clone()?, is_up: other.is_up() }));
         [own].into_iter().chain(others).collect()
     }
 
     /// The users of whom this node keeps something.
     pub fn counts(&self) -> Counts {
-        let copied = self.copies.values().map(Copy::len).sum();
-        Counts { own: self.own.len(), homed: self.home.len(), watched: self.watched.len(), copied }
+        Counts { own: self.own.len(), homed: self.home.len(), watched: self.watched.len() }
     }
 
     /// The sum of [`Self::counts`].
     pub fn users(&self) -> usize {
-        let Counts { own, homed, watched, copied } = self.counts();
-        own + homed + watched + copied
+        let Counts { own, homed, watched } = self.counts();
+        own + homed + watched
     }
 
     /// Nodes that are up, but have not answered this one for over a second.
@@ -308,10 +291,7 @@ impl Gossip {
             }
             datagram::Message::Detour(detour) => self.detours.push((from, detour)),
             _ if from == self.addr => {}
-            datagram::Message::Link(_) if !self.options.has_homes => {}
             datagram::Message::Link(packet) => self.take_packet(now_ms, wall_ms, from, packet),
-            datagram::Message::Records(records) => self.take_records(now_ms, wall_ms, from, records),
-            datagram::Message::Want(want) => self.take_want(now_ms, from, want),
         }
     }
 
@@ -333,13 +313,12 @@ impl Gossip {
         }
         self.is_starting &= self.up.is_empty() && now_ms < START_MS;
         self.exchange(now_ms, wall_ms);
-        self.tick_broadcast(now_ms);
     }
 
     /// When [`Self::tick`] has something to do.
     pub fn due_ms(&self) -> u64 {
         let leaving = self.leaving.first_key_value().map(|((due, _), _)| *due);
-        let all = [leaving, self.broadcast_due_ms(), self.members.due_ms(), Some(self.exchange_due_ms())];
+        let all = [leaving, self.members.due_ms(), Some(self.exchange_due_ms())];
         all.into_iter().flatten().fold(self.seek_ms.min(self.forget_ms).min(self.comparison.due_ms), u64::min)
     }
 
@@ -353,9 +332,7 @@ impl Gossip {
         });
         self.home.forget(now_ms, &mut self.peers);
         self.watched.shrink();
-        self.copies.retain(|_, copy| copy.down.is_none_or(|(since, _)| now_ms < since + NODE_KEPT_MS));
-        self.copies.values_mut().for_each(Copy::forget);
-        self.list_broadcast();
+        self.others.retain(|_, other| other.down_ms.is_none_or(|since| now_ms < since + NODE_KEPT_MS));
     }
 
     /// Introduces this node to one that has greeted it, which is faster than waiting for the membership protocol.
@@ -376,7 +353,7 @@ impl Gossip {
 
     fn carry_out(&mut self, now_ms: u64, wall_ms: u64, todo: Todo) {
         for (to, message) in todo.send {
-            self.send([to].into(), datagram::Message::Members(message));
+            self.send(to, datagram::Message::Members(message));
         }
         if todo.changes.is_empty() {
             return;
@@ -384,37 +361,25 @@ impl Gossip {
         for change in todo.changes {
             match change {
                 Change::Up(addr) | Change::Down(addr) if addr == self.addr => {}
-                Change::Up(addr) => self.node_up(now_ms, addr),
+                Change::Up(addr) => self.node_up(addr),
                 Change::Down(addr) => {
-                    if let Some(copy) = self.copies.get_mut(&addr) {
-                        copy.down = Some((now_ms, wall_ms));
-                        self.note_all(addr);
+                    if let Some(other) = self.others.get_mut(&addr) {
+                        other.down_ms = Some(now_ms);
                         self.remove_peer(now_ms, wall_ms, addr);
                     }
                 }
             }
         }
-        let up = self.copies.iter().filter(|(_, copy)| copy.down.is_none());
-        self.up = up.map(|(&addr, _)| addr).collect();
+        self.up = self.others.iter().filter(|(_, other)| other.is_up()).map(|(&addr, _)| addr).collect();
         self.stale.homes = true;
-        self.list_broadcast();
     }
 
-    /// A node of unknown release is greeted in both protocols, and its answer decides.
-    fn node_up(&mut self, now_ms: u64, addr: SocketAddr) {
-        let copy = self.copies.entry(addr).or_default();
-        (copy.down, copy.received_ms) = (None, now_ms);
-        if !self.options.has_homes {
-            copy.protocol = Protocol::Broadcast;
-        }
-        let protocol = copy.protocol;
-        if let Some(want) = copy.want(now_ms, true).filter(|_| protocol != Protocol::Homes) {
-            self.send_want(addr, want);
-        }
-        if protocol != Protocol::Broadcast && !self.peers.contains_key(&node_id(addr)) {
+    /// The new link greets the node until it responds.
+    fn node_up(&mut self, addr: SocketAddr) {
+        self.others.entry(addr).or_default().down_ms = None;
+        if !self.peers.contains_key(&node_id(addr)) {
             self.add_peer(addr);
         }
-        self.note_all(addr);
     }
 
     /// This node's record of a user has changed.
@@ -425,10 +390,7 @@ impl Gossip {
         self.note(key);
     }
 
-    fn send(&mut self, to: Arc<[SocketAddr]>, message: datagram::Message) {
-        if to.is_empty() {
-            return;
-        }
+    fn send(&mut self, to: SocketAddr, message: datagram::Message) {
         self.out.push(Outgoing { to, bytes: datagram_of(self.addr, message) });
     }
 }

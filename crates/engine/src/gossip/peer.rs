@@ -28,7 +28,7 @@ use super::{
 /// Bytes of the items of a packet; the rest is for the address, the ids and the numbers.
 const ITEMS_BYTES: usize = DATAGRAM_BYTES - 72;
 
-/// The nodes that are up and may have homes, this one included.
+/// The nodes that are up, this one included.
 pub(super) type Peers = BTreeMap<NodeId, Peer>;
 
 /// A set of keys that is emptied in rounds, so that none waits for ever.

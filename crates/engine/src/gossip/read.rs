@@ -1,14 +1,12 @@
-//! Watches and reads presence. A user appears as the merge of this node's record, the home's view, and the copies from nodes
-//! of earlier releases.
+//! Watches and reads presence. A user appears as the merge of this node's record and the home's view.
 
 use std::{collections::BTreeSet, ops::Range};
 
 use stentor_proto::v1::PresenceState;
 
 use super::{
-    Device, Gossip, Seen, app_of,
+    Device, Gossip, Seen,
     buckets::{Buckets, bucket_of, buckets_of},
-    copy::Copy,
     exchange::session_for,
     notices::is_topic,
     record::Entry,
@@ -17,23 +15,21 @@ use super::{
 impl Gossip {
     /// Whether [`Self::see`] is the truth about a watched user. If not, the user's presence is unknown, which is not offline.
     pub fn knows(&self, key: &str) -> bool {
-        let may_lack_users =
-            self.is_starting && !self.seeds.is_empty() || self.copies.values().any(Copy::may_lack_users);
+        // A node that is alone is every user's home, so its views say little until it has met the others.
+        let may_lack_users = self.is_starting && !self.seeds.is_empty()
+            || self.others.values().any(|other| other.is_up() && !other.has_greeted);
         self.watched.is_answered(key) && (!may_lack_users || self.see(key).is_some_and(|seen| seen.is_here()))
     }
 
     /// What this node has of a user; `None` if that is nothing. See [`Self::knows`].
     pub fn see(&self, key: &str) -> Option<Seen> {
-        // Of equal records the first counts, and the view's record of this node may be older than its own.
-        let own = self.own.get(key).map(|entry| (entry, None));
-        let copies = self.copies.values().filter_map(|copy| Some((copy.get(key)?, copy.down.map(|(_, wall)| wall))));
         let view = self.watched.view(key).map(Entry::from_proto).filter(|view| *view != Entry::default());
-        let entries: Vec<_> = own.into_iter().chain(copies).chain(view.iter().map(|view| (view, None))).collect();
+        // Of equal records the first counts, and the view's record of this node may be older than its own.
+        let entries: Vec<&Entry> = self.own.get(key).into_iter().chain(&view).collect();
         // A status without a device stands with one that nobody has.
         let nobody = Device { id: 0, session_no: 0, since_ms: 0, state: PresenceState::Offline, seen_ms: 0 };
-        let told = entries.iter().flat_map(|(entry, down)| {
-            let device = move |device: &Device| down.map_or(*device, |wall_ms| device.ended(wall_ms));
-            let devices = entry.devices.iter().map(device).chain(entry.devices.is_empty().then_some(nobody));
+        let told = entries.iter().flat_map(|entry| {
+            let devices = entry.devices.iter().copied().chain(entry.devices.is_empty().then_some(nobody));
             devices.map(|device| (device, entry.status.as_deref()))
         });
         (!entries.is_empty()).then(|| Seen::of(told))
@@ -63,9 +59,6 @@ impl Gossip {
         let buckets: Buckets = buckets_of(&slots).collect();
         self.watched.follow(app, slots);
         self.tell_follow(app, &buckets);
-        let copied = self.copies.values().flat_map(Copy::entries).map(|(key, _)| key);
-        let followed = copied.filter(|key| app_of(key) == app && buckets.contains(bucket_of(key)));
-        self.changed.extend(followed.map(Box::from));
     }
 
     /// Ends one [`Self::follow`] of exactly these slots.

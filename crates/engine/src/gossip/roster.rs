@@ -26,7 +26,7 @@ impl Gossip {
         let missing_before = std::mem::replace(&mut self.comparison, next).missing;
         let others = self.peers.values().filter(|peer| peer.addr != self.addr);
         let (stalled, answering): (Vec<&Peer>, Vec<&Peer>) = others.partition(|peer| peer.link.is_stalled());
-        let silent: Vec<_> = stalled.iter().map(|peer| peer.addr).chain(self.silent_broadcasters(now_ms)).collect();
+        let silent: Vec<_> = stalled.iter().map(|peer| peer.addr).collect();
         // 0: the peer has sent none yet.
         let rosters: Vec<_> = answering.iter().map(|peer| peer.session.roster).filter(|&roster| roster != 0).collect();
         let count = |wanted: u64| rosters.iter().filter(|&&roster| roster == wanted).count();

@@ -119,12 +119,11 @@ impl Fleet {
         });
         for from in 0..self.nodes.len() {
             for out in self.nodes[from].gossip.take_out() {
-                for to in out.to.iter().map(|&to| node_at(to)) {
-                    self.nodes[from].sent[0] += out.bytes.len() as u64 + WRAPPING_BYTES;
-                    self.nodes[from].sent[1] += 1;
-                    if self.nodes[to].is_up && self.draws.below(LOSS) > 0 {
-                        self.nodes[to].inbox.push(out.bytes.clone());
-                    }
+                let to = node_at(out.to);
+                self.nodes[from].sent[0] += out.bytes.len() as u64 + WRAPPING_BYTES;
+                self.nodes[from].sent[1] += 1;
+                if self.nodes[to].is_up && self.draws.below(LOSS) > 0 {
+                    self.nodes[to].inbox.push(out.bytes);
                 }
             }
         }

@@ -1,12 +1,12 @@
 //! Tests that a node keeps only its share of presence, and that a change of homes shows no change of users.
 
-use stentor_engine::gossip::{Device, Options, slot_of, user_key};
+use stentor_engine::gossip::{Device, slot_of, user_key};
 use stentor_proto::{
     internal::{NodeCard, UserStatus},
     v1::PresenceState::{Away, Offline, Online, Unspecified},
 };
 
-use super::{CONVERGES_MS, EARLIER, Net, WALL_MS, addr, all_see, cluster, cluster_of, online, state};
+use super::{CONVERGES_MS, Net, WALL_MS, addr, all_see, cluster, online, state};
 
 fn names(count: usize) -> impl Iterator<Item = String> {
     (0..count).map(|user| format!("u{user}"))
@@ -27,27 +27,14 @@ fn set_roles(net: &mut Net, roles: &[&str]) {
 }
 
 #[test]
-fn users_beyond_the_bound_of_copies_are_online_and_a_node_keeps_only_its_share() {
-    // How many of 600 connected users node 0 has as online, and of how many it says that it does not know.
-    let run = |has_homes: [bool; 2]| {
-        let [first, others] = has_homes.map(|has_homes| Options { has_homes, copied_users: 100 });
-        let mut net = cluster_of(&[first, others, others, others, others], 3);
-        connect(&mut net, 600, |user| 1 + user % 4, online(WALL_MS));
-        net.run(2_000);
-        let kept = net.node(0).users();
-        net.watch(names(600));
-        net.run(2_000);
-        let count = |wanted| names(600).filter(|user| state(&net, 0, user) == wanted).count();
-        let missing = names(600).filter(|user| net.nodes[0].as_ref().unwrap().see(&user_key("app", user)).is_none());
-        (kept, missing.count(), [Online, Unspecified, Offline].map(count))
-    };
-    let (_, missing, _) = run([false, false]);
-    // The bound is checked once per batch of datagrams, so a node keeps somewhat more than 100.
-    assert!(missing > 400, "the protocol of 0.2.0 loses users: {missing}");
-    let (_, missing, states) = run([true, false]);
-    assert_eq!(states, [600 - missing, missing, 0], "among earlier releases they are unknown, not offline");
-    let (kept, missing, states) = run([true, true]);
-    assert_eq!((missing, states), (0, [600, 0, 0]));
+fn a_node_keeps_only_its_share_and_sees_every_user_that_it_watches() {
+    let mut net = cluster(5, 3);
+    connect(&mut net, 600, |user| 1 + user % 4, online(WALL_MS));
+    net.run(2_000);
+    let kept = net.node(0).users();
+    net.watch(names(600));
+    net.run(2_000);
+    assert!(names(600).all(|user| state(&net, 0, &user) == Online));
     assert!((60..180).contains(&kept), "{kept}");
 }
 
@@ -92,30 +79,22 @@ fn brokers_are_no_homes_and_a_draining_gateway_hands_over_before_it_stops() {
 
 #[test]
 fn a_status_that_was_set_at_another_node_outlasts_that_node() {
-    for gateway in [Options::default(), EARLIER] {
-        let mut net = cluster_of(&[Options::default(), Options::default(), gateway], 8);
-        connect(&mut net, 20, |_| 2, online(WALL_MS));
-        let hidden = UserStatus { hidden: true, version: 1, ..UserStatus::default() };
-        let now_ms = net.now_ms;
-        names(20).for_each(|user| net.node(1).set(now_ms, &user_key("app", &user), &hidden));
-        net.run(2_000);
-        net.start(1, Options::default());
-        net.run(CONVERGES_MS);
-        // Only the gateway's own record counts here.
-        assert!(names(20).all(|user| net.node(2).see(&user_key("app", &user)).unwrap().status == Some(hidden.clone())));
-    }
+    let mut net = cluster(3, 8);
+    connect(&mut net, 20, |_| 2, online(WALL_MS));
+    let hidden = UserStatus { hidden: true, version: 1, ..UserStatus::default() };
+    let now_ms = net.now_ms;
+    names(20).for_each(|user| net.node(1).set(now_ms, &user_key("app", &user), &hidden));
+    net.run(2_000);
+    net.start(1);
+    net.run(CONVERGES_MS);
+    // Only the gateway's own record counts here.
+    assert!(names(20).all(|user| net.node(2).see(&user_key("app", &user)).unwrap().status == Some(hidden.clone())));
 }
 
 #[test]
 fn a_follower_gets_only_its_app_and_slots_and_a_quiet_cluster_sends_no_presence() {
     let mut net = cluster(4, 2);
     set_roles(&mut net, &["worker", "gateway", "gateway", "gateway"]);
-    let quiet = |net: &mut Net| {
-        net.run(5_000);
-        let before = net.datagrams;
-        net.run(10_000);
-        net.datagrams - before
-    };
     connect(&mut net, 200, |user| 1 + user % 3, online(WALL_MS));
     let now_ms = net.now_ms;
     names(200).for_each(|user| net.node(1).put(now_ms, &user_key("other", &user), online(WALL_MS)));
@@ -124,8 +103,11 @@ fn a_follower_gets_only_its_app_and_slots_and_a_quiet_cluster_sends_no_presence(
     net.run(500);
     let keys = names(200).map(|user| user_key("app", &user)).filter(|key| slot_of(key).0 < 4_096);
     assert_eq!(net.node(0).take_changed(), keys.map(Box::<str>::from).collect());
-    let (with_homes, earlier) = (quiet(&mut net), quiet(&mut cluster_of(&[EARLIER; 4], 2)));
-    assert!(with_homes < earlier, "{with_homes} datagrams, {earlier} before");
+    net.run(5_000);
+    let before = net.link_packets;
+    net.run(10_000);
+    assert!(before > 0);
+    assert_eq!(net.link_packets, before);
     net.node(0).unfollow("app", &(0..4_096));
     connect(&mut net, 200, |user| 1 + user % 3, online(WALL_MS + 1));
     net.run(500);
@@ -156,10 +138,8 @@ fn a_node_that_misses_the_news_of_a_death_catches_up() {
         let known = net.nodes[node].as_ref().unwrap().nodes();
         known.iter().any(|other| other.addr == addr(DEAD) && !other.is_up)
     };
-    for (seed, dead) in [(0, Options::default()), (1, EARLIER)] {
-        let mut nodes = [Options::default(); NODES];
-        nodes[DEAD] = dead;
-        let mut net = cluster_of(&nodes, seed);
+    for seed in 0..2 {
+        let mut net = cluster(NODES, seed);
         connect(&mut net, 100, |_| DEAD, online(WALL_MS));
         net.watch(names(100));
         net.run(1_000);
@@ -192,7 +172,7 @@ fn a_new_node_stays_up_although_one_node_cannot_reach_it_and_another_has_not_hea
         net.cuts.extend([(NEW, BLOCKED), (BLOCKED, NEW)]);
         net.cuts.extend((0..=NEW).map(|node| (node, DEAF)));
         net.nodes.push(None);
-        net.start(NEW, Options::default());
+        net.start(NEW);
         net.node(NEW).set_card(NodeCard { name: "new".into(), ..NodeCard::default() });
         net.run_until(1_000, |net| is_up_at(net, 0)).unwrap();
         net.run(1_500);

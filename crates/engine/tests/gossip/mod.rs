@@ -6,13 +6,13 @@ mod homes;
 mod model;
 mod net;
 
-use stentor_engine::gossip::{Device, Options, device_hash, user_key};
+use stentor_engine::gossip::{Device, device_hash, user_key};
 use stentor_proto::{
     internal::{NodeCard, UserStatus},
     v1::PresenceState,
 };
 
-use net::{EARLIER, Net, WALL_MS, addr};
+use net::{Net, WALL_MS, addr};
 
 /// Invariant I8.
 const CONVERGES_MS: u64 = 10_000;
@@ -47,12 +47,8 @@ fn all_know_all(net: &Net) -> bool {
 }
 
 fn cluster(nodes: usize, seed: u64) -> Net {
-    cluster_of(&vec![Options::default(); nodes], seed)
-}
-
-fn cluster_of(nodes: &[Options], seed: u64) -> Net {
     let mut net = Net::new(nodes, seed);
-    for node in 0..nodes.len() {
+    for node in 0..nodes {
         let name = format!("node-{node}");
         net.node(node).set_card(NodeCard { name, ..NodeCard::default() });
     }
@@ -88,12 +84,7 @@ fn listed(net: &mut Net, limit: usize) -> (Vec<String>, bool) {
 
 #[test]
 fn a_device_is_connected_where_it_came_last_while_that_node_lives() {
-    for last in [Options::default(), EARLIER] {
-        devices_are_located(cluster_of(&[Options::default(), Options::default(), last], 1));
-    }
-}
-
-fn devices_are_located(mut net: Net) {
+    let mut net = cluster(3, 1);
     net.watch(["ann", "bob"]);
     let now_ms = net.now_ms;
     for key in ["app/ann", "app/bob", "apple/eve"] {
@@ -107,8 +98,7 @@ fn devices_are_located(mut net: Net) {
     assert_eq!(listed(&mut net, 1), (vec!["ann".into()], true));
     assert_eq!(at(&mut net, "app/bob"), ["node-2"]);
     net.kill(2);
-    let is_asked = net.node(0).counts().copied == 0;
-    assert_eq!(listed(&mut net, 2).1, is_asked, "a gateway with homes has not answered; an earlier one is not asked");
+    assert!(listed(&mut net, 2).1, "a gateway has not answered");
     assert!(net.run_until(2 * CONVERGES_MS, |net| all_see(net, "bob", PresenceState::Offline)).is_some());
     assert_eq!(at(&mut net, "app/bob"), [""; 0]);
     assert_eq!(listed(&mut net, 2), (vec!["ann".into()], false));
@@ -116,14 +106,14 @@ fn devices_are_located(mut net: Net) {
 
 #[test]
 fn many_users_of_one_node_are_known_soon_though_datagrams_overtake_each_other() {
-    let mut net = cluster_of(&[Options::default(), Options::default(), EARLIER], 1);
+    let mut net = cluster(3, 1);
     let now_ms = net.now_ms;
     for user in 0..40_000 {
         net.node(0).put(now_ms, &user_key("app", &format!("u{user}")), online(WALL_MS));
     }
     let all = |net: &Net| {
-        let counts = |node: usize| net.nodes[node].as_ref().unwrap().counts();
-        net.now_ms.is_multiple_of(20) && counts(0).homed + counts(1).homed == 40_000 && counts(2).copied == 40_000
+        let homed = net.nodes.iter().flatten().map(|node| node.counts().homed);
+        net.now_ms.is_multiple_of(20) && homed.sum::<usize>() == 40_000
     };
     let took = net.run_until(10_000, all);
     assert!(took.is_some_and(|took| took <= 2_000), "{took:?}");
@@ -234,13 +224,8 @@ fn the_newer_session_decides_and_a_short_absence_is_not_told() {
 }
 
 #[test]
-fn copies_that_missed_departures_begin_anew() {
-    for first in [Options::default(), EARLIER] {
-        departures_are_missed(cluster_of(&[first, Options::default(), Options::default()], 9));
-    }
-}
-
-fn departures_are_missed(mut net: Net) {
+fn a_node_that_missed_departures_catches_up() {
+    let mut net = cluster(3, 9);
     net.watch((0..300).map(|user| format!("u{user}")));
     for user in 0..300 {
         let now_ms = net.now_ms;

@@ -1,10 +1,10 @@
-//! Compares presence with a model after random connections, watches, kills, restarts, upgrades, drains, partitions and
+//! Compares presence with a model after random connections, watches, kills, restarts, drains, partitions and
 //! packet loss. `STENTOR_SEEDS=0..300` runs more seeds.
 
 use std::{collections::BTreeSet, ops::Range};
 
 use stentor_engine::{
-    gossip::{Device, Options, user_key},
+    gossip::{Device, user_key},
     session::client::Draws,
 };
 use stentor_proto::{
@@ -13,7 +13,7 @@ use stentor_proto::{
     v1::PresenceState::{self, Away, Busy, Offline, Online},
 };
 
-use super::{CONVERGES_MS, EARLIER, Net, WALL_MS, online, state};
+use super::{CONVERGES_MS, Net, WALL_MS, online, state};
 
 const NODES: usize = 7;
 /// Nodes below this one never stop. Node 0 is a broker that follows all users, as a worker does.
@@ -37,8 +37,6 @@ struct Model {
     /// The users who are connected according to node 0's reports of changes.
     followed: BTreeSet<Box<str>>,
     has_partitions: bool,
-    has_earlier: bool,
-    is_earlier: [bool; NODES],
 }
 
 fn key(user: usize) -> String {
@@ -48,15 +46,13 @@ fn key(user: usize) -> String {
 impl Model {
     fn new(seed: u64) -> Self {
         let mut model = Self {
-            net: Net::new(&[Options::default(); NODES], seed),
+            net: Net::new(NODES, seed),
             seed,
             draws: Draws::new(!seed),
             users: (0..USERS).map(|_| User::default()).collect(),
             watched: BTreeSet::new(),
             followed: BTreeSet::new(),
             has_partitions: seed % 2 == 1,
-            has_earlier: seed % 4 >= 2,
-            is_earlier: [false; NODES],
         };
         (0..NODES).for_each(|node| model.start(node));
         model.net.node(0).follow("app", 0..SLOTS);
@@ -79,8 +75,7 @@ impl Model {
 
     fn start(&mut self, node: usize) {
         self.stop(node);
-        self.is_earlier[node] = self.has_earlier && node > 1 && self.pick(0..2) == 0;
-        self.net.start(node, if self.is_earlier[node] { EARLIER } else { Options::default() });
+        self.net.start(node);
         let role = if node == 0 { "broker" } else { "gateway" };
         self.net.node(node).set_card(NodeCard { role: role.into(), ..NodeCard::default() });
     }
@@ -134,7 +129,7 @@ impl Model {
         }
     }
 
-    /// Lets time pass. Without partitions, no node with homes may ever show a steady user as offline.
+    /// Lets time pass. Without partitions, no node may ever show a steady user as offline.
     fn run(&mut self, ms: u64) {
         for _ in 0..ms / 20 {
             self.net.run(20);
@@ -148,7 +143,7 @@ impl Model {
                     self.followed.remove(&changed);
                 }
             }
-            let steady = self.watched.iter().filter(|&&(node, user)| user < STEADY_USERS && !self.is_earlier[node]);
+            let steady = self.watched.iter().filter(|&&(_, user)| user < STEADY_USERS);
             for &(node, user) in steady.filter(|_| !self.has_partitions) {
                 let shown = state(&self.net, node, &user.to_string());
                 assert_ne!(shown, Offline, "seed {seed}: user {user} at node {node} at {now_ms}");

@@ -7,15 +7,16 @@ use std::{
 
 use bytes::Bytes;
 use stentor_engine::{
-    gossip::{Gossip, Options, user_key},
+    gossip::{Gossip, user_key},
     session::client::Draws,
+};
+use stentor_proto::{
+    Message,
+    internal::{Datagram, datagram},
 };
 
 /// Where the wall clocks stand when it begins.
 pub(crate) const WALL_MS: u64 = 1_700_000_000_000;
-
-/// A node that speaks only the protocol of 0.2.0.
-pub(crate) const EARLIER: Options = Options { has_homes: false, copied_users: 2_000_000 };
 
 /// See the module.
 pub(crate) struct Net {
@@ -26,6 +27,8 @@ pub(crate) struct Net {
     /// One way.
     pub(crate) cuts: BTreeSet<(usize, usize)>,
     pub(crate) datagrams: u64,
+    /// Those of the datagrams that carry presence rather than membership.
+    pub(crate) link_packets: u64,
     pub(crate) bytes: u64,
     under_way: BTreeMap<(u64, u64), (usize, Bytes)>,
     draws: Draws,
@@ -45,28 +48,28 @@ pub(crate) fn node_at(addr: SocketAddr) -> usize {
 
 impl Net {
     /// Nodes that know the first three by their addresses.
-    pub(crate) fn new(nodes: &[Options], seed: u64) -> Self {
+    pub(crate) fn new(nodes: usize, seed: u64) -> Self {
         let mut net = Self {
             now_ms: 0,
             nodes: Vec::new(),
             lost_per_mille: 0,
             cuts: BTreeSet::new(),
             datagrams: 0,
+            link_packets: 0,
             bytes: 0,
             under_way: BTreeMap::new(),
             draws: Draws::new(seed),
             lives: 0,
         };
-        net.nodes.resize_with(nodes.len(), || None);
-        nodes.iter().enumerate().for_each(|(node, options)| net.start(node, *options));
+        net.nodes.resize_with(nodes, || None);
+        (0..nodes).for_each(|node| net.start(node));
         net
     }
 
     /// A new process; whatever the one before knew is gone.
-    pub(crate) fn start(&mut self, node: usize, options: Options) {
+    pub(crate) fn start(&mut self, node: usize) {
         self.lives += 1;
-        let mut gossip =
-            Gossip::with_options(addr(node), WALL_MS + self.now_ms + self.lives, self.draws.draw(), options);
+        let mut gossip = Gossip::new(addr(node), WALL_MS + self.now_ms + self.lives, self.draws.draw());
         gossip.set_seeds((0..3).map(addr).collect());
         self.nodes[node] = Some(gossip);
     }
@@ -127,15 +130,15 @@ impl Net {
                 node.tick(now_ms, wall_ms);
             }
             for out in node.take_out() {
-                for to in out.to.iter() {
-                    self.send(from, *to, &out.bytes);
-                }
+                self.send(from, out.to, &out.bytes);
             }
         }
     }
 
     fn send(&mut self, from: usize, to: SocketAddr, datagram: &Bytes) {
         self.datagrams += 1;
+        let message = Datagram::decode(datagram.clone()).unwrap().message;
+        self.link_packets += u64::from(matches!(message, Some(datagram::Message::Link(_))));
         self.bytes += datagram.len() as u64;
         let to = node_at(to);
         let is_lost = self.draws.below(1_000) < self.lost_per_mille || self.cuts.contains(&(from, to));
