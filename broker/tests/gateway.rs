@@ -17,6 +17,7 @@ use stentor_proto::{
         users_client::UsersClient,
     },
 };
+use stentor_transport::view::{Decoder, Settings};
 use support::{APP, Cluster, Gateway, eventually};
 
 /// The only data shard of these clusters.
@@ -232,15 +233,23 @@ async fn a_transfer_of_leadership_closes_the_streams_interest() {
         .watch_placement(WatchPlacementRequest {
             gateway: "g".into(),
             cluster_id: "test-cluster".into(),
+            differences: true,
             ..Default::default()
         })
         .await
         .unwrap()
         .into_inner();
-    let view = views.message().await.unwrap().unwrap();
-    assert_eq!((view.brokers.len(), view.apps.len(), view.shards.len()), (3, 1, 2));
-    assert!(view.shards.iter().all(|s| s.initialized));
+    let mut decoder = Decoder::default();
+    let view = loop {
+        if let Some(view) = decoder.decode(views.message().await.unwrap().unwrap(), &Settings::default()) {
+            break view;
+        }
+    };
+    assert_eq!((view.head.brokers.len(), view.settings.names().len(), view.placement.shards.len()), (3, 1, 2));
+    assert!(view.placement.shards.iter().all(|s| s.initialized));
     assert!(view.leaders.iter().any(|l| l.shard == SHARD && l.broker == not.leader));
+    let whole = BrokerClient::new(cluster.peer(first)).watch_placement(WatchPlacementRequest::default()).await;
+    assert_eq!(whole.err().map(|status| status.code()), Some(tonic::Code::FailedPrecondition));
     cluster.stop().await;
 }
 

@@ -3,10 +3,7 @@
 use std::time::Duration;
 
 use stentor_api::{MetaChange, MetaChanged};
-use stentor_engine::{
-    meta::access::{self, journal},
-    rules::LEVEL_6,
-};
+use stentor_engine::meta::access::{self, journal};
 use stentor_proto::{
     internal::{GroupChanged, broker_client::BrokerClient},
     reason::Reason,
@@ -34,12 +31,10 @@ pub(crate) async fn commit(core: &Core, change: MetaChange) -> Result<MetaChange
         let Ok(channel) = core.host.channel(broker.addr.clone(), tls) else { continue };
         let refusal = match timeout(ATTEMPT_TIMEOUT, Box::pin(call(channel, change.clone()))).await {
             Ok(Ok(changed)) => {
-                if let MetaChange::SignOut(sign_out) = &change
-                    && core.level() >= LEVEL_6
-                {
+                if let MetaChange::SignOut(sign_out) = &change {
                     let tags = [journal::tag(&access::of_revocation(sign_out))];
                     let _ = timeout(ECHO_TIMEOUT, core.services.access.changed(head, &tags)).await;
-                } else if matches!(change, MetaChange::SignOut(_) | MetaChange::EnablePush(_)) {
+                } else if matches!(change, MetaChange::EnablePush(_)) {
                     let _ = timeout(ECHO_TIMEOUT, keys.changed()).await;
                 }
                 return Ok(changed);
@@ -57,7 +52,6 @@ pub(crate) async fn commit(core: &Core, change: MetaChange) -> Result<MetaChange
     Err(failure.refusal())
 }
 
-/// Each change has its own RPC, which nodes of 0.3.0 serve and call during an upgrade.
 async fn call(channel: Channel, change: MetaChange) -> Result<MetaChanged, Status> {
     let (mut broker, mut changed) = (BrokerClient::new(channel), MetaChanged::default());
     match change {

@@ -122,7 +122,6 @@ async fn follow(core: &Core, channel: Channel, watcher: &Watcher, failures: &mut
     let request = WatchPlacementRequest {
         gateway: core.config.name.clone(),
         cluster_id: core.cluster_id(),
-        revoked_by_app: true,
         with_time: true,
         differences: true,
     };
@@ -136,6 +135,8 @@ async fn follow(core: &Core, channel: Channel, watcher: &Watcher, failures: &mut
         if message.agreed_time_ms > 0 {
             core.cluster_clock.set(message.agreed_time_ms);
             core.host.set_cluster_time(message.agreed_time_ms);
+        } else if message.change.is_none() {
+            tracing::error!(event = "broker_unusable", "ignored the view of a broker that is older than 0.4.0");
         } else {
             if turn.is_none() && message.change.as_ref().is_some_and(|change| change.more) {
                 turn = Some(tokio::select! {

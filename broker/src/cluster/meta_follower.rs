@@ -8,10 +8,8 @@ use stentor_engine::{
     effect::Outcome,
     health::NEWS,
     limits,
-    meta::{FIRST_INCARNATION, cluster_key, placement_key},
+    meta::{FIRST_INCARNATION, placement_key},
     placement, planner,
-    rows::Row,
-    rules::LEVEL_5,
 };
 use stentor_proto::{
     Bytes, Message,
@@ -214,13 +212,9 @@ async fn write_safeguards(meta: &HostedShard, bootstrap: &Bootstrap) -> Result<(
     if !bootstrap.isolate_apps && !bootstrap.people_rates {
         return Ok(());
     }
-    let cluster = meta.reader.row(&cluster_key()).await.map_err(|error| error.to_string())?;
-    if !matches!(cluster, Some(Row::Cluster(row)) if row.level >= LEVEL_5.0) {
-        return Err("its safeguards need apply level 5, and so an answer from every broker".into());
-    }
     let (isolate_apps, people_rates) = (Some(bootstrap.isolate_apps), Some(bootstrap.people_rates));
     let command = command::put_safeguards(SetSafeguardsRequest { isolate_apps, people_rates });
-    match meta.proposer.call_at(LEVEL_5, command::encode(&command)).await.as_deref() {
+    match meta.proposer.call_at(command::since(&command), command::encode(&command)).await.as_deref() {
         Ok([Outcome::Done]) => Ok(()),
         other => Err(format!("{other:?}")),
     }

@@ -283,8 +283,7 @@ pub(crate) fn settled_here(node: &Node, version: u64) -> SettledResponse {
     let replicas = node.replicas.all();
     let children = replicas.iter().flat_map(|hosted| hosted.reader.splits()).map(|split| split.child);
     let highest_shard = replicas.iter().map(|hosted| hosted.shard.0).chain(children).max().unwrap_or(0);
-    let old_gateway = node.moves.old_gateway().as_deref().unwrap_or_default().to_owned();
-    SettledResponse { shards: settled_leaders(node, version), highest_shard, old_gateway }
+    SettledResponse { shards: settled_leaders(node, version), highest_shard }
 }
 
 /// The shards led here that have the members of a placement at least as new as this one, and have committed them.

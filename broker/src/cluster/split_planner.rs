@@ -51,7 +51,7 @@ pub(crate) async fn run(node: Arc<Node>) {
             let mut planner = Planner::default();
             loop {
                 tokio::time::sleep(interval).await;
-                match moves::in_charge(&node).filter(|view| check_cluster(&node, view).is_ok()) {
+                match moves::in_charge(&node).filter(|view| check_cluster(view).is_ok()) {
                     Some(view) => round(&node, &view, (&mut planner, &settings), origin).await,
                     None => planner = Planner::default(),
                 }
@@ -93,13 +93,9 @@ async fn round(node: &Node, view: &MetaView, (planner, settings): (&mut Planner,
     }
 }
 
-/// The shards that have a leader and are not moving. Refuses while a broker has a shard that the placement lacks, or a
-/// gateway of release 0.1, which gossip does not show.
+/// The shards that have a leader and are not moving. Refuses while a broker has a shard that the placement lacks.
 async fn settled(node: &Node, view: &MetaView) -> Result<BTreeSet<ShardId>, Refusal> {
     let responses = moves::ask_settled(node, view).await;
-    if let Some(name) = responses.iter().map(|(_, response)| &response.old_gateway).find(|name| !name.is_empty()) {
-        return Err(Reason::NotBuilt.with(format!("{name} runs a release that does not support splits")));
-    }
     let highest = responses.iter().map(|(_, response)| response.highest_shard).max().unwrap_or(0);
     split::check_listed(&view.placement.shards, ShardId(highest))?;
     Ok(responses.into_iter().flat_map(|(_, response)| response.shards).map(ShardId).collect())
@@ -124,14 +120,9 @@ async fn begin(node: &Node, view: &MetaView, shards: Vec<ShardPlacement>, planne
 }
 
 /// Refuses while no shard at all may be split.
-pub(crate) fn check_cluster(node: &Node, view: &MetaView) -> Result<(), Refusal> {
+pub(crate) fn check_cluster(view: &MetaView) -> Result<(), Refusal> {
     if view.level < split::SINCE {
         return Err(Reason::NotBuilt.with("splits need apply level 5: upgrade all brokers, see `admin upgrade status`"));
-    }
-    let mut others = node.gossip.nodes().into_iter().filter(|it| it.is_up && it.card.role != "broker");
-    if let Some(old) = others.find(|it| !it.card.follows_splits) {
-        let (name, version) = (old.card.name, old.card.version);
-        return Err(Reason::NotBuilt.with(format!("{name} runs release {version}, which does not support splits")));
     }
     if view.restoring != 0 {
         return Err(Reason::CannotSplit.with("a restore is unfinished"));
@@ -173,7 +164,7 @@ async fn attempt(node: &Node, request: &SplitShardRequest) -> Result<(Arc<MetaVi
     if let Some(split) = split::of_end(shards, shard, end_slot) {
         return Ok((view.clone(), slots, split));
     }
-    check_cluster(node, &view)?;
+    check_cluster(&view)?;
     let begun = split::begin(shards, shard)?;
     if end_slot != placed.end_slot {
         let reason = if end_slot == 0 { Reason::Malformed } else { Reason::WrongVersion };

@@ -10,14 +10,13 @@ use stentor_engine::{
     meta::{access::journal, find_suspension, numbers},
     placement::SlotMap,
     rescue::{Fences, unknown_fence},
-    rules::LEVEL_6,
 };
 use stentor_proto::{
     Bytes,
     ids::{ApplyLevel, BrokerId, Incarnation, META_SHARD, ReplicaId, ShardId},
     internal::{
         AccessJournalRow, AutoSplitState, BrokerInfo, BrokerRow, BrokerState, LeaderHint, Lineage, LostChanges,
-        PlacementRow, PlacementView, Revoked,
+        PlacementRow, PlacementView,
     },
     reason::Reason,
     v1::{Refusal, Regions, Safeguards, Suspension},
@@ -100,7 +99,7 @@ pub(crate) struct MetaView {
     pub(crate) retentions: SharedMap<Bytes, u64>,
     /// The latest changes of revocations and suspensions.
     pub(crate) access: Arc<AccessJournalRow>,
-    /// The lists of level 5 by app, each ordered by user. Some may have ended.
+    /// The old lists that are not migrated into rows yet, by app, each ordered by user. Some may have ended.
     pub(crate) suspensions: SharedMap<Arc<str>, Arc<Vec<Suspension>>>,
 }
 
@@ -112,7 +111,7 @@ impl MetaView {
 
     /// Rises with each change of a revocation or suspension. It jumps after a rescue, which can lose changes.
     pub(crate) fn access_head(&self) -> u64 {
-        self.access.head + if self.level >= LEVEL_6 { u64::from(self.rescues) << 40 } else { 0 }
+        self.access.head + (u64::from(self.rescues) << 40)
     }
 
     /// The changes after an earlier [`Self::access_head`], as far as they are kept.
@@ -121,7 +120,7 @@ impl MetaView {
         AccessJournalRow { head: self.access_head(), ..journal::after(&self.access, stored_head) }
     }
 
-    /// A user's suspension in a list of level 5, if it is in force.
+    /// A user's suspension in an old list, if it is in force.
     pub(crate) fn suspension(&self, app: &str, user: &str, now_ms: u64) -> Option<&Suspension> {
         find_suspension(self.suspensions.get(app)?.as_slice(), user, now_ms)
     }
@@ -223,13 +222,6 @@ impl MetaView {
     pub(crate) fn snapshot(&self, leaders: Vec<LeaderHint>) -> Snapshot {
         let (placement, settings) = (self.placement.clone(), self.settings.clone());
         Snapshot { head: self.head(), placement, leaders: Arc::new(leaders), settings }
-    }
-
-    /// As gateways up to 0.3.0 get it.
-    pub(crate) fn to_proto(&self, leaders: Vec<LeaderHint>) -> PlacementView {
-        let (apps, tokens) = self.settings.to_lists();
-        let (shards, revoked) = (self.placement.shards.clone(), Some(Revoked { tokens, ..Revoked::default() }));
-        PlacementView { version: self.version(), shards, apps, leaders, revoked, ..self.head() }
     }
 
     fn head(&self) -> PlacementView {

@@ -2,10 +2,7 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{
-        Arc, Weak,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::atomic::{AtomicBool, Ordering},
 };
 
 use stentor_proto::ids::{BrokerId, ShardId};
@@ -25,23 +22,9 @@ pub(crate) struct Moves {
     pub(crate) warned: AtomicBool,
     /// Held by an operator's change until it shows, so that the next one counts on it.
     pub(crate) changing: tokio::sync::Mutex<()>,
-    /// The names of attached gateways that cannot follow splits. Each line owns its entry.
-    old_gateways: parking_lot::Mutex<Vec<Weak<str>>>,
 }
 
 impl Moves {
-    /// Holds back splits for as long as the result lives.
-    pub(crate) fn add_old_gateway(&self, name: &str) -> Arc<str> {
-        let (name, mut all) = (Arc::from(name), self.old_gateways.lock());
-        all.retain(|known| known.strong_count() > 0);
-        all.push(Arc::downgrade(&name));
-        name
-    }
-
-    pub(crate) fn old_gateway(&self) -> Option<Arc<str>> {
-        self.old_gateways.lock().iter().find_map(Weak::upgrade)
-    }
-
     /// The leaders are spread anew, and it is not waited for the next look.
     pub(crate) fn hurry(&self) {
         self.leaders.store(true, Ordering::Relaxed);

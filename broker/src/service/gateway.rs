@@ -32,7 +32,7 @@ use stentor_transport::{
 use tokio::{sync::mpsc, task::JoinSet};
 use tonic::{Request, Response, Status};
 
-use super::views::{after_recovery, view_changes, whole_views};
+use super::views::{after_recovery, view_changes};
 use crate::{
     base::{
         queue::{Batches, next_batch},
@@ -86,14 +86,16 @@ impl Broker for GatewayService {
         &self,
         request: Request<WatchPlacementRequest>,
     ) -> Result<Response<Self::WatchPlacementStream>, Status> {
-        let WatchPlacementRequest { cluster_id, revoked_by_app, with_time, differences, .. } = request.into_inner();
-        let times = futures_util::stream::iter(with_time.then(|| agreed_times(self.node.clone(), cluster_id.clone())));
-        let views = match differences {
-            true => view_changes(self.node.clone(), cluster_id),
-            false => whole_views(self.node.clone(), cluster_id, revoked_by_app),
-        };
+        let WatchPlacementRequest { gateway, cluster_id, differences, .. } = request.into_inner();
+        if !differences {
+            // It would take a difference for the whole view, and remove the files of all apps that it does not list.
+            tracing::warn!(event = "gateway_outdated", caller = gateway, "refused: its release is older than 0.4.0");
+            return Err(Status::failed_precondition("upgrade this node to 0.4.0 or later"));
+        }
+        let times = agreed_times(self.node.clone(), cluster_id.clone());
+        let views = view_changes(self.node.clone(), cluster_id);
         // A gateway that gets no message at all asks another broker.
-        let messages = Box::pin(futures_util::stream::select(times.flatten(), views));
+        let messages = Box::pin(futures_util::stream::select(times, views));
         Ok(Response::new(after_recovery(self.node.clone(), messages)))
     }
 
@@ -186,14 +188,8 @@ async fn serve(node: Arc<Node>, line: Line) {
     let (reads, queued) = mpsc::unbounded_channel();
     let mut reading = JoinSet::new();
     reading.spawn(serve_reads(node.clone(), stream.clone(), queued));
-    let mut session = GatewayStream {
-        node: node.clone(),
-        stream: stream.clone(),
-        reads,
-        greeted: false,
-        outdated: None,
-        remote: remote.clone(),
-    };
+    let mut session =
+        GatewayStream { node: node.clone(), stream: stream.clone(), reads, greeted: false, remote: remote.clone() };
     let mut work: FuturesUnordered<Work> = FuturesUnordered::new();
     loop {
         tokio::select! {
@@ -251,8 +247,6 @@ struct GatewayStream {
     stream: Arc<Attached>,
     reads: mpsc::UnboundedSender<QueuedRead>,
     greeted: bool,
-    /// Set if the caller cannot follow splits.
-    outdated: Option<Arc<str>>,
     remote: Remote,
 }
 
@@ -289,21 +283,11 @@ impl GatewayStream {
     fn hello(&mut self, hello: &AttachHello) -> bool {
         let ours = self.node.store.identity().map(|identity| identity.cluster_id);
         let fits = hello.cluster_id.is_empty() || ours.as_ref() == Some(&hello.cluster_id);
-        if fits && !hello.follows_splits && self.node.meta.view().is_some_and(|view| view.slots.has_splits()) {
-            // Its streams would stay at the parent of a later split, and receive nothing.
-            tracing::warn!(
-                event = "gateway_outdated",
-                caller = hello.gateway,
-                "refused: its release cannot follow splits"
-            );
-            return false;
-        }
         if fits {
             self.greeted = true;
             let own = self.node.config.region.as_deref().unwrap_or_default();
             self.remote.store(Traffic::between(&self.node.metrics, own, &hello.region));
             self.node.reports.forget(&hello.gateway);
-            self.outdated = (!hello.follows_splits).then(|| self.node.moves.add_old_gateway(&hello.gateway));
             tracing::debug!(caller = hello.gateway, "attached");
         } else if ours.is_none() {
             tracing::debug!(caller = hello.gateway, "this directory has no cluster yet");

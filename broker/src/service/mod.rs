@@ -4,6 +4,5 @@ pub(crate) mod api;
 mod feed_lag;
 pub(crate) mod gateway;
 pub(crate) mod peer;
-mod revocations;
 pub(crate) mod scrape;
 mod views;

@@ -7,7 +7,7 @@ use stentor_proto::{internal::PlacementView, reason::Reason};
 use stentor_transport::view::Encoder;
 use tonic::Status;
 
-use super::{gateway::Outgoing, revocations};
+use super::gateway::Outgoing;
 use crate::node::{
     Node,
     meta_view::{self, MetaView},
@@ -41,29 +41,6 @@ pub(super) fn view_changes(node: Arc<Node>, cluster_id: String) -> Outgoing<Plac
         };
         let messages = next_change(&node, changed).await?;
         Some((futures_util::stream::iter(messages), (node, cluster_id, encoder, access_head)))
-    });
-    Box::pin(views.flatten())
-}
-
-/// Gateways up to 0.3.0 get the whole view after each change.
-pub(super) fn whole_views(node: Arc<Node>, cluster_id: String, revoked_by_app: bool) -> Outgoing<PlacementView> {
-    let start = (node, cluster_id, None::<PlacementView>, None::<PlacementView>);
-    let views = futures_util::stream::unfold(start, move |(node, cluster_id, last, sent)| async move {
-        let changed = |view: &MetaView| {
-            let now = view.to_proto(meta_view::leader_hints(&node.replicas));
-            (last.as_ref() != Some(&now)).then_some(now)
-        };
-        let view = next_change(&node, changed).await?;
-        let complete = match revocations::with_rows(&node, view.clone(), revoked_by_app).await {
-            Ok(complete) => complete,
-            Err(refusal) => {
-                let failure = vec![Err(crate::status::from_refusal(&refusal))];
-                return Some((futures_util::stream::iter(failure), (node, cluster_id, Some(view), sent)));
-            }
-        };
-        let messages = revocations::messages(sent.as_ref(), complete.clone(), revoked_by_app);
-        let messages = for_cluster(&cluster_id, &view.cluster_id, messages);
-        Some((futures_util::stream::iter(messages), (node, cluster_id, Some(view), Some(complete))))
     });
     Box::pin(views.flatten())
 }

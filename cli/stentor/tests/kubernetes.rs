@@ -242,7 +242,7 @@ fn the_operators_key_signs(kubernetes: &Kubernetes) {
         public_key_pem: public.into(),
         dev: false,
     };
-    let app = stentor_proto::internal::AppInfo { app: "operator".into(), keys: vec![key], ..Default::default() };
+    let app = stentor_transport::view::AppInfo { app: "operator".into(), keys: vec![key], ..Default::default() };
     let now_s = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap().as_secs();
     let claims = stentor_transport::token::Keys::new(vec![app], false).verify(token.trim(), now_s).unwrap();
     assert!(claims.admin && claims.expires_s - now_s <= 3_600);

@@ -99,7 +99,7 @@ impl Core {
     pub(crate) fn placed(&self, snapshot: Snapshot, last: &mut Snapshot) {
         let (before, view) = (self.view.load_full(), &snapshot.head);
         // Several brokers are asked, and some are behind the others.
-        if view.position > 0 && view.position < before.position {
+        if view.position < before.position {
             return;
         }
         let (version, current) = (snapshot.placement.version, before.slots.version().0);
@@ -108,7 +108,7 @@ impl Core {
         }
         let mut next = View {
             cluster_id: view.cluster_id.clone(),
-            position: view.position.max(before.position),
+            position: view.position,
             apis: view.brokers.iter().filter_map(|broker| broker.api.parse().ok()).collect(),
             level: upgrade::level(view.level),
             safeguards: view.safeguards.unwrap_or_default(),
@@ -263,6 +263,7 @@ mod tests {
     use crate::config::GatewayConfig;
 
     fn place(core: &Core, view: PlacementView) {
+        let view = PlacementView { change: Some(Default::default()), ..view };
         core.placed(Decoder::default().decode(view, core.keys().settings()).unwrap(), &mut Snapshot::default());
     }
 

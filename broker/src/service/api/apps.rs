@@ -15,7 +15,7 @@ use stentor_transport::{
     view::Settings,
 };
 
-use super::{levels::operator_only, meta, settings_budget};
+use super::{levels::operator_only, meta};
 use crate::node::{Node, router};
 
 /// An app as callers see it.
@@ -71,9 +71,7 @@ pub(super) async fn put(node: &Node, claims: &Claims, is_confined: bool, app: Ap
     {
         return Err(Reason::PermissionDenied.with("the brokers' configuration says which keys this app has"));
     }
-    let put = command::put_app(&name, keys);
-    settings_budget::check(node, &put)?;
-    router::commit(node, META_SHARD, &put).await
+    router::commit(node, META_SHARD, &command::put_app(&name, keys)).await
 }
 
 /// Sets an app's retention if one is given, and tells it.
@@ -109,12 +107,14 @@ pub(super) fn checked(keys: Vec<SigningKey>) -> Result<Vec<internal::SigningKey>
 
 #[cfg(test)]
 mod tests {
+    use stentor_transport::view::AppInfo;
+
     use super::*;
 
     #[test]
     fn apps_are_listed_in_pages() {
-        let apps = ["c", "a", "b"].map(|app| internal::AppInfo { app: app.into(), ..Default::default() });
-        let (settings, own) = (Settings::from_lists(apps.to_vec(), Vec::new()), AppId::new("b").unwrap());
+        let apps = ["c", "a", "b"].map(|app| AppInfo { app: app.into(), ..Default::default() });
+        let (settings, own) = (Settings::from_apps(apps.to_vec()), AppId::new("b").unwrap());
         for (only, after, limit, expected) in [
             (None, "", 0, ("abc", "")),
             (None, "", 2, ("ab", "b")),

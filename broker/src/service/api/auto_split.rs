@@ -21,7 +21,7 @@ pub(super) async fn get(node: &Node) -> Result<AutoSplit, Refusal> {
     };
     let Settings { enabled, max_bytes, max_writes_per_s, shards_per_broker, delay_ms, .. } =
         Settings::from(row.auto_split.unwrap_or_default());
-    let waits_for = split_planner::check_cluster(node, &view).err().map(|refusal| refusal.message).unwrap_or_default();
+    let waits_for = split_planner::check_cluster(&view).err().map(|refusal| refusal.message).unwrap_or_default();
     Ok(AutoSplit { enabled, max_bytes, max_writes_per_s, shards_per_broker, delay_ms, waits_for })
 }
 

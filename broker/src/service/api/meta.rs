@@ -3,7 +3,6 @@
 use stentor_engine::{command, key::RowKey, rows::Row};
 use stentor_proto::{ids::META_SHARD, internal::Command, reason::Reason, v1::Refusal};
 
-use super::settings_budget;
 use crate::{
     node::{Node, router},
     query::reader::{self, NotRead},
@@ -25,6 +24,5 @@ pub(super) async fn read(node: &Node, key: RowKey) -> Result<Option<Row>, Refusa
 /// Validates a command, and waits until it is applied.
 pub(super) async fn write(node: &Node, command: Command) -> Result<(), Refusal> {
     command::validate(&command)?;
-    settings_budget::check(node, &command)?;
     router::commit(node, META_SHARD, &command).await
 }

@@ -28,7 +28,6 @@ mod revoke;
 mod safeguards;
 mod scrub;
 mod search;
-mod settings_budget;
 mod status;
 mod suspend;
 mod token_rules;

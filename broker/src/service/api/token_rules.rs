@@ -98,7 +98,7 @@ fn check_issuer(
 
 #[cfg(test)]
 mod tests {
-    use stentor_proto::internal::AppInfo;
+    use stentor_transport::view::AppInfo;
 
     use super::*;
 

@@ -4,13 +4,10 @@ use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use jsonwebtoken::{EncodingKey, Header};
 use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256};
 use serde_json::{Value, json};
-use stentor_proto::{
-    internal::{AppInfo, Revoke},
-    v1::AppConfig,
-};
+use stentor_proto::{internal::Revoke, v1::AppConfig};
 
 use super::*;
-use crate::token_rules::validate;
+use crate::{token_rules::validate, view::AppInfo};
 
 const NOW_S: u64 = 1_800_000_000;
 const ISSUER: &str = "https://login.example/";
@@ -154,7 +151,7 @@ fn new_rules_make_connected_callers_verify_again() {
     let keys = provider.keys(rules("shop"));
     let caller = keys.verify(&provider.token(json!({})), NOW_S).unwrap();
     let unrelated = vec![provider.app("shop", rules("shop")), provider.app("mail", rules("mail"))];
-    assert_eq!(keys.updated(&Settings::from_lists(unrelated, Vec::new())).unwrap().check(&caller, NOW_S), Ok(()));
+    assert_eq!(keys.updated(&Settings::from_apps(unrelated)).unwrap().check(&caller, NOW_S), Ok(()));
     let bad = provider.keys(rules("other")).check(&caller, NOW_S).unwrap_err();
     assert!(bad == BadToken::RulesChanged && Refusal::from(bad).retryable);
 }

@@ -29,11 +29,14 @@ pub(crate) fn user_name(claims: &Claims) -> String {
 mod tests {
     use stentor_proto::{
         ids::{AppId, UserId},
-        internal::{AppInfo, SigningKey},
+        internal::SigningKey,
     };
 
     use super::*;
-    use crate::token::{self, BadToken, Keys};
+    use crate::{
+        token::{self, BadToken, Keys},
+        view::AppInfo,
+    };
 
     #[test]
     fn a_sign_out_ends_one_token_and_a_merged_one_all_earlier_tokens_of_the_user() {

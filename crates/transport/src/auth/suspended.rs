@@ -11,7 +11,7 @@ use crate::token::{BadToken, Claims};
 const HASH_BYTES: usize = 16;
 const ENTRY_BYTES: usize = HASH_BYTES + size_of::<u64>();
 
-/// The value of `AppInfo.suspended`.
+/// The value of `AppPart::Suspended`.
 pub fn pack(suspensions: &[Suspension]) -> Bytes {
     let entry = |it: &Suspension| [&hash(&it.user)[..], &it.until_ms.to_be_bytes()[..]].concat();
     let mut entries: Vec<Vec<u8>> = suspensions.iter().map(entry).collect();
@@ -42,13 +42,10 @@ fn hash(user: &str) -> [u8; HASH_BYTES] {
 
 #[cfg(test)]
 mod tests {
-    use stentor_proto::{
-        ids::{AppId, UserId},
-        internal::AppInfo,
-    };
+    use stentor_proto::ids::{AppId, UserId};
 
     use super::*;
-    use crate::token::Keys;
+    use crate::{token::Keys, view::AppInfo};
 
     #[test]
     fn only_the_named_users_of_the_app_are_refused_until_the_end() {

@@ -4,12 +4,10 @@ use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use jsonwebtoken::{EncodingKey, Header};
 use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256};
 use serde_json::json;
-use stentor_proto::{
-    internal::{AppInfo, Revoke},
-    reason::Reason,
-};
+use stentor_proto::{internal::Revoke, reason::Reason};
 
 use super::*;
+use crate::view::AppInfo;
 
 const NOW_S: u64 = 1_800_000_000;
 
@@ -60,7 +58,7 @@ fn a_token_that_was_checked_before_is_still_judged() {
         assert_eq!(keys.who(&token, NOW_S + 60), Err(BadToken::Expired));
         assert_eq!(keys.who(&mint(&forger, "k", &claims("a")).unwrap(), NOW_S), Err(BadToken::Unverified));
     }
-    assert!(keys.updated(&Settings::from_lists(vec![app("a", "k", "EdDSA", &public)], Vec::new())).is_none());
+    assert!(keys.updated(&Settings::from_apps(vec![app("a", "k", "EdDSA", &public)])).is_none());
     // With other keys everything is checked anew.
     let others = keys.updated(&Settings::default()).unwrap();
     assert_eq!(others.who(&token, NOW_S), Err(BadToken::Unverified));
@@ -268,7 +266,7 @@ fn who_was_let_in_is_judged_again() {
     let caller = keys.verify(&token, NOW_S).unwrap();
     assert_eq!(keys.check(&caller, NOW_S + 59), Ok(()));
     assert_eq!(keys.check(&caller, NOW_S + 60), Err(BadToken::Expired));
-    let rotated = keys.updated(&Settings::from_lists(apps(&new_public), Vec::new())).unwrap();
+    let rotated = keys.updated(&Settings::from_apps(apps(&new_public))).unwrap();
     assert_eq!(rotated.who(&token, NOW_S), Err(BadToken::Unverified), "the cached check was for the old key");
     assert_eq!(rotated.check(&caller, NOW_S), Err(BadToken::KeyRemoved), "under the same kid");
     let one = Revoke { app: "a".into(), token: caller.token_digest().to_vec().into(), ..Default::default() };

@@ -8,7 +8,7 @@ mod tests;
 
 pub(crate) use self::settings::{Parts, decode};
 pub use self::{
-    settings::Settings,
+    settings::{AppInfo, Settings},
     shared_map::SharedMap,
     stream::{Decoder, Encoder, Snapshot},
 };

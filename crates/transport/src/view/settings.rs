@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use stentor_proto::{
     Bytes, Message,
-    internal::{AppChange, AppInfo, AppPart, AppRow, Integrations, RetentionRow, Revoke, RevokedRow, SigningKey},
+    internal::{AppChange, AppPart, AppRow, Integrations, Revoke, RevokedRow, SigningKey},
     v1::AppConfig,
 };
 
@@ -21,6 +21,21 @@ pub(crate) fn decode<T: Message + Default>(parts: &Parts, wanted: &[AppPart]) ->
     Some(message)
 }
 
+/// An app's settings in decoded form, for [`Settings::from_apps`].
+#[derive(Debug, Clone, Default)]
+pub struct AppInfo {
+    /// The app's name.
+    pub app: String,
+    /// Its signing keys.
+    pub keys: Vec<SigningKey>,
+    /// Its configuration.
+    pub config: Option<AppConfig>,
+    /// The result of [`crate::suspended::pack`].
+    pub suspended: Bytes,
+    /// Its integrations, with the word filters.
+    pub integrations: Option<Integrations>,
+}
+
 /// One version of the settings. It is cheap to clone, and its getters decode on each call.
 #[derive(Debug, Clone, Default)]
 pub struct Settings(pub(crate) SharedMap<Arc<str>, Arc<Parts>>);
@@ -29,35 +44,16 @@ impl Settings {
     /// The parts that list revoked tokens.
     pub(crate) const REVOCATIONS: [AppPart; 3] = [AppPart::SharedRevoked, AppPart::Revoked, AppPart::SignedOut];
 
-    /// From the lists that brokers up to 0.3.0 send.
-    pub fn from_lists(apps: Vec<AppInfo>, revoked: Vec<Revoke>) -> Self {
+    /// The settings of these apps.
+    pub fn from_apps(apps: Vec<AppInfo>) -> Self {
         let mut settings = Self::default();
-        for AppInfo { app, keys, config, suspended, integrations, retention_ms } in apps {
+        for AppInfo { app, keys, config, suspended, integrations } in apps {
             settings.set(&app, AppPart::Keys, Some(AppRow { keys }));
             settings.set(&app, AppPart::Config, config);
-            settings.set(&app, AppPart::Retention, (retention_ms > 0).then_some(RetentionRow { retention_ms }));
-            let suspended = (!suspended.is_empty()).then(|| Bytes::copy_from_slice(&suspended));
-            settings.set_bytes(&app, AppPart::Suspended, suspended);
+            settings.set_bytes(&app, AppPart::Suspended, (!suspended.is_empty()).then_some(suspended));
             settings.set_integrations(&app, integrations);
         }
-        settings.set_shared_revoked(revoked);
         settings
-    }
-
-    /// The lists that gateways up to 0.3.0 expect.
-    pub fn to_lists(&self) -> (Vec<AppInfo>, Vec<Revoke>) {
-        let info = |app: &str| {
-            Some(AppInfo {
-                app: app.to_owned(),
-                keys: self.keys(app)?,
-                config: self.config(app),
-                suspended: self.bytes(app, AppPart::Suspended).cloned().unwrap_or_default(),
-                integrations: self.integrations(app),
-                retention_ms: self.get::<RetentionRow>(app, &[AppPart::Retention]).map_or(0, |row| row.retention_ms),
-            })
-        };
-        let names = self.names();
-        (names.iter().copied().filter_map(info).collect(), names.iter().flat_map(|app| self.revoked(app)).collect())
     }
 
     /// The sorted names of all apps, including those of which a restore has added only settings.

@@ -4,8 +4,8 @@
 use std::{collections::BTreeMap, mem::take, sync::Arc};
 
 use stentor_proto::{
-    Bytes, Message,
-    internal::{LeaderHint, PlacementRow, PlacementView, Revoke, ViewChange},
+    Message,
+    internal::{LeaderHint, PlacementRow, PlacementView, ViewChange},
 };
 
 use super::Settings;
@@ -86,26 +86,13 @@ fn patch<T: Clone>(before: &[T], changed: Vec<T>, removed: &[u32], id: impl Fn(&
 
 /// The gateway's end of one stream.
 #[derive(Debug, Default)]
-pub struct Decoder {
-    state: Snapshot,
-    /// From a broker up to 0.3.0, by app. A broker of 0.2.0 sends one list, which has the empty key.
-    revoked: BTreeMap<Bytes, Vec<Revoke>>,
-}
+pub struct Decoder(Snapshot);
 
 impl Decoder {
     /// Returns the snapshot that a message completes. It shares memory with `current`, the settings that are in use, so
-    /// that several streams hold one copy.
-    pub fn decode(&mut self, mut message: PlacementView, current: &Settings) -> Option<Snapshot> {
-        match message.change.take() {
-            Some(change) => self.apply(message, change, current)?,
-            None => self.replace(message)?,
-        }
-        self.state.settings.0.deduplicate(&current.0);
-        Some(self.state.clone())
-    }
-
-    fn apply(&mut self, mut head: PlacementView, change: ViewChange, current: &Settings) -> Option<()> {
-        let state = &mut self.state;
+    /// that several streams hold one copy. A message without a `change` is ignored.
+    pub fn decode(&mut self, mut head: PlacementView, current: &Settings) -> Option<Snapshot> {
+        let (state, change) = (&mut self.0, head.change.take()?);
         for app in change.apps {
             state.settings.apply(app, current);
         }
@@ -122,21 +109,7 @@ impl Decoder {
         }
         head.brokers = patch(&state.head.brokers, take(&mut head.brokers), &change.removed_brokers, |it| it.broker);
         state.head = head;
-        Some(())
-    }
-
-    /// Brokers up to 0.3.0 send whole views, and revocations only when they have changed.
-    fn replace(&mut self, mut head: PlacementView) -> Option<()> {
-        if let Some(revoked) = head.revoked.take() {
-            self.revoked.insert(revoked.only_app.clone(), revoked.tokens);
-            if !revoked.only_app.is_empty() {
-                return None;
-            }
-        }
-        let settings = Settings::from_lists(take(&mut head.apps), self.revoked.values().flatten().cloned().collect());
-        let placement = Arc::new(PlacementRow { version: take(&mut head.version), shards: take(&mut head.shards) });
-        let leaders = Arc::new(take(&mut head.leaders));
-        self.state = Snapshot { head, placement, leaders, settings };
-        Some(())
+        state.settings.0.deduplicate(&current.0);
+        Some(state.clone())
     }
 }

@@ -6,14 +6,11 @@ use rand::{RngExt, SeedableRng, rngs::StdRng};
 use stentor_proto::{
     Bytes, Message,
     ids::AppId,
-    internal::{
-        AppInfo, AppPart, AppRow, BrokerInfo, Integrations, LeaderHint, PlacementRow, PlacementView, Revoke, Revoked,
-        ShardPlacement,
-    },
+    internal::{AppPart, AppRow, BrokerInfo, Integrations, LeaderHint, PlacementRow, PlacementView, ShardPlacement},
     v1::WordFilter,
 };
 
-use super::{Decoder, Encoder, Settings, Snapshot};
+use super::{AppInfo, Decoder, Encoder, Settings, Snapshot};
 use crate::token::Keys;
 
 fn receive(decoder: &mut Decoder, messages: &[PlacementView], current: &Settings) -> Snapshot {
@@ -30,7 +27,7 @@ fn integrations(version: u64) -> Integrations {
 
 fn tenants(count: usize) -> Settings {
     let app = |n: usize| AppInfo { app: format!("app-{n}"), integrations: Some(integrations(1)), ..AppInfo::default() };
-    Settings::from_lists((0..count).map(app).collect(), Vec::new())
+    Settings::from_apps((0..count).map(app).collect())
 }
 
 /// Some of six ids, each with one of two values.
@@ -92,22 +89,4 @@ fn keys_decode_only_what_has_changed() {
     assert_eq!(*now.content_checks(&changed), integrations(2));
     assert!(now.integrations(&changed).word_filters.is_empty() && !now.has_app(&removed));
     assert_eq!(now.changed_apps(&before), [changed, removed]);
-}
-
-#[test]
-fn revocations_of_an_older_broker_stay_until_it_replaces_them() {
-    let of = |app: &'static str| Revoke { app: app.into(), ..Revoke::default() };
-    let part = |app: &'static str, tokens: Vec<Revoke>| PlacementView {
-        revoked: Some(Revoked { tokens, only_app: app.into() }),
-        ..PlacementView::default()
-    };
-    let mut decoder = Decoder::default();
-    let mut after = |mut messages: Vec<PlacementView>| {
-        messages.push(PlacementView::default());
-        receive(&mut decoder, &messages, &Settings::default()).settings.to_lists().1
-    };
-    assert!(after(vec![]).is_empty());
-    assert_eq!(after(vec![part("b", vec![of("b")]), part("a", vec![of("a")])]), [of("a"), of("b")]);
-    assert_eq!(after(vec![]), [of("a"), of("b")]);
-    assert_eq!(after(vec![part("a", vec![])]), [of("b")]);
 }

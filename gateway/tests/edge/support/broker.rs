@@ -15,13 +15,14 @@ use stentor_proto::{
     Bytes, Message,
     ids::{ApplyLevel, BrokerId, key_crc},
     internal::{
-        self, AppInfo, BrokerFrame, GatewayFrame, NotLeader, PlacementView, SigningKey, broker_frame::Frame as Out,
-        command::Op, gateway_frame::Frame as In, interest_state, proposed, read_done,
+        self, BrokerFrame, GatewayFrame, NotLeader, PlacementView, SigningKey, broker_frame::Frame as Out, command::Op,
+        gateway_frame::Frame as In, interest_state, proposed, read_done,
     },
     reason::Reason,
     record as event_record,
     v1::{self, EventHeader, EventKind},
 };
+use stentor_transport::view::{AppInfo, Encoder, Settings, Snapshot};
 use tokio::sync::mpsc;
 
 /// How the leader misbehaves.
@@ -368,6 +369,7 @@ impl World {
             .open(user, &internal::OpenSession { device: device.to_owned().into(), nonce, ..Default::default() })
     }
 
+    /// The whole view, as the difference from an empty one. It is also valid later in a stream, since nothing is ever removed.
     pub(super) fn placement(&self) -> PlacementView {
         let state = self.0.lock().unwrap();
         let replicas: Vec<u64> = (1..=u64::from(state.brokers)).map(|broker| broker << 32 | 1).collect();
@@ -387,16 +389,16 @@ impl World {
         };
         let app = |app: &str, keys| AppInfo { app: app.into(), keys, ..AppInfo::default() };
         let broker = |broker| internal::BrokerInfo { broker, name: format!("broker-{broker}"), ..Default::default() };
-        PlacementView {
-            safeguards: None,
+        let head = PlacementView {
             cluster_id: "test".into(),
-            version: 1,
-            shards: vec![shard(0, 0, 0), shard(1, 0, 5_000), shard(2, 5_000, 16_384)],
-            apps: vec![app("app", vec![key]), app("other", vec![])],
             brokers: (1..=state.brokers).map(broker).collect(),
             level: state.level.0,
             ..Default::default()
-        }
+        };
+        let shards = vec![shard(0, 0, 0), shard(1, 0, 5_000), shard(2, 5_000, 16_384)];
+        let placement = Arc::new(internal::PlacementRow { version: 1, shards });
+        let settings = Settings::from_apps(vec![app("app", vec![key]), app("other", vec![])]);
+        Encoder::default().encode(Snapshot { head, placement, settings, ..Snapshot::default() }).remove(0)
     }
 }
 

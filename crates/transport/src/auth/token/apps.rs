@@ -8,14 +8,14 @@ use std::{
 
 use stentor_proto::{
     ids::{AppId, UserId},
-    internal::{AppInfo, AppPart, AppRow, Integrations, RetentionRow, RevokedRow, SigningKey},
+    internal::{AppPart, AppRow, Integrations, RetentionRow, RevokedRow, SigningKey},
     v1::{AppConfig, TokenRules},
 };
 
 use super::{Caller, Keys, PublicKey, public_key};
 use crate::{
     auth::revoked::Revoked,
-    view::{Parts, Settings, SharedMap, decode},
+    view::{AppInfo, Parts, Settings, SharedMap, decode},
 };
 
 /// The sorted names of the apps that have a key, such as an issuer.
@@ -110,7 +110,7 @@ impl Keys {
     /// The keys of these apps. Development keys count only with `development`.
     pub fn new(apps: Vec<AppInfo>, development: bool) -> Self {
         let empty = Self { development, ..Self::default() };
-        empty.updated(&Settings::from_lists(apps, Vec::new())).unwrap_or(empty)
+        empty.updated(&Settings::from_apps(apps)).unwrap_or(empty)
     }
 
     /// The keys for other settings; `None` if they are equal to the present ones.
@@ -212,6 +212,8 @@ impl Keys {
 #[cfg(test)]
 impl Keys {
     pub(crate) fn without(self, revoked: Vec<stentor_proto::internal::Revoke>) -> Self {
-        self.updated(&Settings::from_lists(self.settings.to_lists().0, revoked)).unwrap_or(self)
+        let mut settings = self.settings.clone();
+        settings.set_shared_revoked(revoked);
+        self.updated(&settings).unwrap_or(self)
     }
 }

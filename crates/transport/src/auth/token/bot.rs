@@ -102,12 +102,15 @@ impl Keys {
 #[cfg(test)]
 mod tests {
     use stentor_proto::{
-        internal::{AppInfo, Integrations, Revoke},
+        internal::{Integrations, Revoke},
         v1::{BotScope, Suspension},
     };
 
     use super::*;
-    use crate::token::grant::{self, SignedGrant};
+    use crate::{
+        token::grant::{self, SignedGrant},
+        view::AppInfo,
+    };
 
     const NUMBER: u64 = 1 << 45;
 

@@ -155,12 +155,13 @@ impl Keys {
 
 #[cfg(test)]
 mod tests {
-    use stentor_proto::internal::{AppInfo, Revoke, SigningKey};
+    use stentor_proto::internal::{Revoke, SigningKey};
 
     use super::*;
     use crate::{
         for_app::ForApp,
         token::{generate_key, mint_at},
+        view::AppInfo,
     };
 
     const NOW_S: u64 = 500_000 * HOUR_S + 7;

@@ -95,10 +95,13 @@ impl Keys {
 
 #[cfg(test)]
 mod tests {
-    use stentor_proto::internal::{AppInfo, Revoke, SigningKey};
+    use stentor_proto::internal::{Revoke, SigningKey};
 
     use super::*;
-    use crate::token::{generate_key, mint_at};
+    use crate::{
+        token::{generate_key, mint_at},
+        view::AppInfo,
+    };
 
     #[test]
     fn a_password_has_no_admin_rights_creates_none_and_ends_with_its_creator() {
