@@ -21,7 +21,7 @@ pub(crate) const BLOCK_CACHE_BYTES: usize = 64 << 20;
 const CACHE_BYTES_PER_TABLE: u64 = 64 << 10;
 const MIN_OPEN_FILES: i32 = 512;
 
-/// Releases below this level cannot read zstd, and a broker can return to one until the level has risen.
+/// Releases below this level cannot read zstd. A start that the cluster's level prevents must leave their directories readable.
 pub(crate) const ZSTD_SINCE: ApplyLevel = ApplyLevel(6);
 /// The fastest level that has entropy coding, since erasure rewrites these tables often.
 pub(crate) const ZSTD: [(&str, &str); 2] =

@@ -37,7 +37,7 @@ use crate::{
 /// A shard without traffic parks after this long at the latest: thousands that begin or change their leader at once would
 /// keep each other from it by their heartbeats.
 const UNUSED: Duration = Duration::from_secs(1);
-/// Bounds of the wait after a failed attempt to park. A peer of an older release wakes a shard at every entry.
+/// Bounds of the wait after a failed attempt to park.
 const RETRY_LEAST: Duration = Duration::from_millis(500);
 const RETRY_MOST: Duration = Duration::from_secs(10);
 /// All parked replicas are looked at every so many pulses, about ten seconds.
@@ -220,7 +220,7 @@ async fn ask(node: &Node, peer: BrokerId, told: Told) {
             let answer = Confirmed { list, round, agreed, withdrawn };
             node.links.parking.tables.lock().leads.answered(peer, &answer);
         }
-        // The stream is gone, and the next one begins with a new list; or the peer knows nothing of parking.
+        // The stream is gone, and the next one begins with a new list.
         Ok(Err(LinkError::NotConnected(_) | LinkError::Broken(_) | LinkError::Refused(..)) | Ok(_)) | Err(_) => {}
     }
 }

@@ -67,7 +67,7 @@ fn report(node: &Arc<Node>, low: bool) {
     let reached = node.links.peers().into_iter().filter(|peer| node.links.reaches(*peer));
     for channel in reached.filter_map(|peer| node.links.channel(peer)) {
         let request = ReportSpaceRequest { broker: node.broker.0, low };
-        // A lost report is repeated or expires. Brokers of 0.2.0 do not know the call.
+        // A lost report is repeated or expires.
         node.run(async move {
             let _ = tokio::time::timeout(REQUEST_TIMEOUT, PeerClient::new(channel).report_space(request)).await;
         });

@@ -35,8 +35,7 @@ pub(crate) async fn local(node: &Node) -> DiskUsageResponse {
     }
 }
 
-/// The cluster's usage, from reports that are at most so old. A broker that does not answer keeps its last report; one
-/// of 0.2.0 has none.
+/// The cluster's usage, from reports that are at most so old. A broker that does not answer keeps its last report.
 pub(crate) async fn collect(node: &Node, max_age: Duration) -> Usage {
     if let Some(view) = node.meta.view() {
         follow_splits(&mut node.moves.usage.lock(), &view.placement.shards);

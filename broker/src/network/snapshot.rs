@@ -33,7 +33,7 @@ use stentor_raft_store::{
 use stentor_transport::grpc::Channel;
 use tokio::{sync::oneshot, time::Instant};
 use tokio_util::sync::CancellationToken;
-use tonic::{Code, Status, Streaming};
+use tonic::{Status, Streaming};
 
 use super::{Links, link::Route, replaced::REPLACED, traffic};
 use crate::base::{metrics::Metrics, raft::Raft};
@@ -60,7 +60,7 @@ pub(crate) async fn send(
         bytes: rows.bytes(),
         skipped_rows: 0,
     };
-    let mut sender = Sender { links: links.clone(), head, rows, sent_rows: Arc::default(), can_resume: false };
+    let mut sender = Sender { links: links.clone(), head, rows, sent_rows: Arc::default() };
     let mut deadline = Instant::now();
     let answer = loop {
         let unknown = || StreamingError::Unreachable(Unreachable::from_string("the peer is not known to this broker"));
@@ -74,7 +74,7 @@ pub(crate) async fn send(
         if sender.sent_rows.load(Relaxed) > before {
             deadline = Instant::now() + RESUME_WITHIN;
         }
-        if !sender.can_resume || Instant::now() >= deadline {
+        if Instant::now() >= deadline {
             return Err(StreamingError::Network(NetworkError::new(&status)));
         }
         tokio::time::sleep(RETRY_DELAY).await;
@@ -109,8 +109,6 @@ struct Sender {
     rows: SnapshotRows,
     /// The furthest that any attempt has come.
     sent_rows: Arc<AtomicU64>,
-    /// A receiver of 0.2.0 cannot.
-    can_resume: bool,
 }
 
 enum Failure {
@@ -122,13 +120,8 @@ impl Sender {
     /// Asks what the receiver has, and sends the rest.
     async fn attempt(&mut self, channel: Channel) -> Result<SnapshotAnswer, Failure> {
         let mut client = PeerClient::new(channel).max_encoding_message_size(limits::PEER_MESSAGE_BYTES);
-        let resume = match client.resume_snapshot(self.head.clone()).await {
-            Ok(response) => Some(response.into_inner()),
-            Err(status) if status.code() == Code::Unimplemented => None,
-            Err(status) => return Err(Failure::Connection(status)),
-        };
-        self.can_resume = resume.is_some();
-        let ResumeSnapshotResponse { row_count, last_key, applied, error } = resume.unwrap_or_default();
+        let resume = client.resume_snapshot(self.head.clone()).await.map_err(Failure::Connection)?;
+        let ResumeSnapshotResponse { row_count, last_key, applied, error } = resume.into_inner();
         if error.is_some() {
             return Ok(SnapshotAnswer { vote: None, error });
         }
@@ -257,8 +250,7 @@ impl Receiver<'_> {
     async fn begin(&self, announced: &Announced) -> Result<Option<SnapshotReceiver>, PeerError> {
         let Announced { shard, applied, transfer, .. } = announced;
         let position = announced.meta()?.last_log_id;
-        let has_applied = || transfer.id != 0 && self.raft.metrics().borrow_watched().last_applied >= position;
-        if has_applied() {
+        if self.raft.metrics().borrow_watched().last_applied >= position {
             return Ok(None);
         }
         let staging = self.store.receive_transfer(*shard, applied, *transfer).await;

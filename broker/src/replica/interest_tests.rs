@@ -80,7 +80,7 @@ fn a_signal_goes_to_all_other_streams_with_interest() {
 }
 
 #[test]
-fn an_addressed_signal_has_a_frame_that_older_gateways_skip() {
+fn an_addressed_signal_has_a_frame_of_its_own() {
     let (interest, stream) = (ShardInterest::new(ShardId(3), Watched::default()), Attached::new("one".into()));
     let mut out = Batches::of(stream.queue.clone());
     interest.add(&stream, Topic::conversation("app", "a"));

@@ -46,7 +46,7 @@ pub struct Park {
     pub shard: ShardId,
     /// The leader's term.
     pub term: u64,
-    /// An entry that all followers have had time to commit. For release 0.2.0 it must be the last one.
+    /// An entry that all followers have had time to commit.
     pub last_index: u64,
 }
 

@@ -20,7 +20,6 @@ use serde::{Deserialize, Serialize};
 use stentor_api::{Cluster, Handlers};
 use stentor_engine::{
     consumer_groups,
-    feed::wakeups,
     workers::{members, owner},
 };
 use stentor_proto::ids::{AppId, ShardId};
@@ -102,8 +101,6 @@ type Consumers = BTreeMap<&'static str, Option<Arc<dyn Consumer>>>;
 struct Assignment {
     consumers: Consumers,
     keys: Arc<Keys>,
-    /// Whether all brokers report the apps that become active.
-    has_wakeups: bool,
 }
 
 impl Assignment {
@@ -142,7 +139,6 @@ struct Update {
 #[derive(Default)]
 struct State {
     keys: Arc<Keys>,
-    has_wakeups: bool,
     /// The consumers of all apps, by kind.
     counts: BTreeMap<&'static str, i64>,
     /// False until an app has a consumer to run or to close.
@@ -208,7 +204,7 @@ impl Runtime {
         loop {
             self.follow_placement(&mut children);
             let changed = self.follow_settings(&mut state);
-            // The instance is 0 below apply level 5 and during a restore.
+            // The instance is 0 until the node has a view, and during a restore.
             let mut own = if state.is_needed && cluster.instance() != 0 { self.own_shards() } else { BTreeMap::new() };
             own.retain(|shard, _| !children.contains_key(shard));
             for (&kind, count) in &state.counts {
@@ -260,9 +256,7 @@ impl Runtime {
         tasks: &mut JoinSet<()>,
     ) {
         let requested = self.requested_runs();
-        let has_wakeups = self.shared.cluster.level() >= wakeups::SINCE;
-        let is_changed = has_wakeups != state.has_wakeups || !changed.is_empty() || !requested.is_empty();
-        state.has_wakeups = has_wakeups;
+        let is_changed = !changed.is_empty() || !requested.is_empty();
         state.supervisors.retain(|shard, (_, updates)| own.contains_key(shard) && !updates.is_closed());
         for (shard, kinds) in own {
             let (known, updates) = state.supervisors.entry(shard).or_insert_with(|| {
@@ -274,7 +268,7 @@ impl Runtime {
                 let mut consumers = self.consumers.clone();
                 consumers.retain(|kind, _| kinds.contains(kind));
                 *known = kinds;
-                let assignment = Assignment { consumers, keys: state.keys.clone(), has_wakeups };
+                let assignment = Assignment { consumers, keys: state.keys.clone() };
                 // A supervisor that has failed is replaced at the next tick.
                 let _ =
                     updates.send(Update { assignment, changed: changed.clone(), requested: requested.clone() }).await;

@@ -127,7 +127,7 @@ impl ShardReader {
     }
 
     /// The next conversation in which a user has a participant row, send state, client ids, ban or application. The order
-    /// is that of the conversations' keys, as in 0.2.0, so an erasure can continue under a leader of either release.
+    /// is that of the conversations' keys.
     pub async fn next_conversation_of(
         &self,
         app: &str,

@@ -5,15 +5,10 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use stentor_proto::{
-    ids::{AppId, ApplyLevel},
-    internal::FeedWakeups,
-};
+use stentor_proto::{ids::AppId, internal::FeedWakeups};
 
 use crate::dedup::send_no::hash_words;
 
-/// The level at which all brokers keep the list.
-pub const SINCE: ApplyLevel = ApplyLevel(6);
 /// The app and the inbox of a `FeedWait` for the list. No user id has a line break.
 pub const TOPIC: (&str, &str) = ("feed", "\nwakeups");
 /// Apps in one `FeedStatesRead`.

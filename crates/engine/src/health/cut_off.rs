@@ -10,7 +10,7 @@ const CONFIRM_MS: u64 = 2_000;
 /// A peer that vanished this shortly before the brokers did may be on their side of a partition.
 const VANISHED_WITHIN_MS: u64 = 10_000;
 
-/// Whether a node's card says that it is cut off. It drains, so that older releases avoid it too.
+/// Whether a node's card says that it is cut off. Such a node also drains, so that it gets no devices.
 pub fn is_cut_off(card: &NodeCard) -> bool {
     card.draining && card.unreachable_shards > Some(0)
 }

@@ -34,7 +34,7 @@ impl RoundTrip {
         self.samples.front().copied().unwrap_or(0)
     }
 
-    /// The time that three consecutive pings took at least. It is 0 for an older release, which ignores pings.
+    /// The time that three consecutive pings took at least. It is 0 until the first response.
     pub fn sustained_ms(&self, now_ms: u64) -> u64 {
         let Some(&answered) = self.samples.iter().min().filter(|_| self.pings.len() > SAMPLES) else { return 0 };
         let waited = self.pings.iter().skip(1).map(|(sent_ms, took)| took.unwrap_or(now_ms.saturating_sub(*sent_ms)));
@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn a_peer_that_ignores_pings_is_not_slow() {
+    fn there_is_no_estimate_before_the_first_response() {
         assert_eq!(after(&[None; 9]), 0);
     }
 }

@@ -16,7 +16,6 @@ use std::{
 use bytes::Bytes;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
-use stentor_engine::rules::LEVEL_6;
 use stentor_proto::{
     ids::ShardId,
     internal::{FeedNote, FeedProgress},
@@ -181,12 +180,10 @@ impl Progress {
         position: Option<u64>,
         notes: Vec<FeedNote>,
     ) -> Result<(), Refusal> {
-        let Lease { cluster, handlers, app, name, holder, version, .. } = &*self.0.lease;
+        let Lease { handlers, app, name, holder, version, .. } = &*self.0.lease;
         let (consumer, end_slot) = (name.clone(), end_slot.into());
-        let mut progress = FeedProgress { consumer, position, notes, end_slot, ..Default::default() };
-        if cluster.level() >= LEVEL_6 {
-            (progress.serial, progress.writer) = (self.0.serial.fetch_add(1, Ordering::Relaxed), self.0.writer);
-        }
+        let (serial, writer) = (self.0.serial.fetch_add(1, Ordering::Relaxed), self.0.writer);
+        let mut progress = FeedProgress { consumer, position, notes, end_slot, serial, writer, ..Default::default() };
         // Workers without a lease run side by side, and all move the position.
         let is_fenced = *holder != 0 || (progress.writer != 0 && !progress.notes.is_empty());
         progress.version = is_fenced.then_some(*version);

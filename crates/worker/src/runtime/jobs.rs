@@ -3,7 +3,7 @@
 use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
 use futures_util::FutureExt;
-use stentor_engine::{feed::wakeups, health::NEWS, workers::Backoff};
+use stentor_engine::{health::NEWS, workers::Backoff};
 use stentor_proto::{
     ids::{AppId, ShardId},
     internal::FeedRead,
@@ -143,8 +143,7 @@ impl Consuming<'_> {
             is_active |= has_moved;
             if has_moved || progress.position() < head || !lease.is_idle(head) {
                 busy_at = Instant::now();
-            } else if self.shared.cluster.level() >= wakeups::SINCE && (!is_active || busy_at.elapsed() >= idle_timeout)
-            {
+            } else if !is_active || busy_at.elapsed() >= idle_timeout {
                 return head;
             }
         }

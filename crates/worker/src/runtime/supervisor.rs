@@ -17,7 +17,7 @@ use futures_util::{
 use stentor_engine::feed::wakeups::MAX_STATES;
 use stentor_proto::{
     ids::{AppId, ShardId},
-    internal::{FeedConsumerRow, FeedState, FeedStateRead, FeedWakeups},
+    internal::{FeedState, FeedStateRead, FeedWakeups},
     v1::Refusal,
 };
 use tokio::{
@@ -107,7 +107,7 @@ impl Supervisor {
         loop {
             let due = self.run_timers();
             // The first wake-up is a reset, which checks all apps.
-            if checks.is_empty() && !self.unchecked.is_empty() && (has_position || !self.assignment.has_wakeups) {
+            if checks.is_empty() && !self.unchecked.is_empty() && has_position {
                 checks.push(self.next_checks());
             }
             tokio::select! {
@@ -116,7 +116,7 @@ impl Supervisor {
                     Some(update) => self.update(update),
                     None => break,
                 },
-                Some(woken) = wakeups.next(), if self.assignment.has_wakeups => {
+                Some(woken) = wakeups.next() => {
                     has_position = true;
                     self.wake(&woken);
                 }
@@ -253,13 +253,9 @@ impl Supervisor {
             let inboxes = self.assignment.consumers.values().flatten().flat_map(|it| it.inboxes(app, &integrations));
             feeds.push(FeedStateRead { app: app.to_string(), inboxes: inboxes.collect() });
         }
-        let (shared, shard, has_wakeups) = (self.shared.clone(), self.shard, self.assignment.has_wakeups);
+        let (shared, shard) = (self.shared.clone(), self.shard);
         Box::pin(async move {
-            let states = match has_wakeups {
-                true => retried(|| shared.handlers.feed_states(shard, &feeds)).await,
-                false => states_at_level_5(&shared, shard, &checks).await,
-            };
-            let states = match states {
+            let states = match retried(|| shared.handlers.feed_states(shard, &feeds)).await {
                 Ok(states) => states,
                 Err(refusal) => {
                     report(shard, &refusal).await;
@@ -286,7 +282,7 @@ impl Supervisor {
                 _ if self.running.contains_key(&job) => {}
                 (None, None) => self.start(job, Work::Open),
                 (None, Some(_)) => {}
-                (Some(consumer), None) if consumer.has_external_state() && self.assignment.has_wakeups => {
+                (Some(consumer), None) if consumer.has_external_state() => {
                     self.queued.insert((Priority::NewConsumer, job));
                 }
                 (Some(_), None) if state.head == UNKNOWN_HEAD => self.start(job, Work::Visit),
@@ -348,17 +344,6 @@ async fn next_wakeups(shared: Arc<Shared>, shard: ShardId, after: u64) -> Option
             Err(refusal) => report(shard, &refusal).await,
         }
     }
-}
-
-/// Brokers of 0.3.0 have no wake-ups, so all jobs must run. Only a sweep needs the consumers' names.
-async fn states_at_level_5(shared: &Shared, shard: ShardId, checks: &[Check]) -> Result<Vec<FeedState>, Refusal> {
-    let mut states = Vec::new();
-    for (app, is_sweep) in checks {
-        let open = if *is_sweep { retried(|| shared.handlers.list_consumers(app, shard)).await? } else { Vec::new() };
-        let consumers = open.into_iter().map(|it| FeedConsumerRow { name: it.name, ..FeedConsumerRow::default() });
-        states.push(FeedState { head: UNKNOWN_HEAD, consumers: consumers.collect(), ..FeedState::default() });
-    }
-    Ok(states)
 }
 
 /// Logs an error, and waits before the retry.

@@ -1,5 +1,5 @@
 //! The consumer's state in memory and on disk. A commit's payload has the apps that differ from a checkpoint file, so its size
-//! follows the active apps. An index with few apps has no checkpoint, which is the format of 0.3.0.
+//! follows the active apps. An index with few apps has no checkpoint.
 
 use std::{collections::BTreeMap, fs, path::Path, sync::Arc};
 
@@ -101,7 +101,7 @@ impl Checkpoint {
     }
 }
 
-/// The format, a checksum, the checkpoint's file name and JSON. With a file name, 0.3.0 finds no valid JSON and rebuilds.
+/// The format, a checksum, the checkpoint's file name and JSON.
 fn encode(checkpoint: &str, states: &States) -> String {
     // App by app, since a JSON tree of all takes several times the memory.
     let mut body = format!("{checkpoint}{{");

@@ -9,7 +9,7 @@ use crate::{Change, Index, analyzer};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use stentor_api::{Handlers, SearchablePage};
-use stentor_engine::{feed::wakeups, health::NEWS};
+use stentor_engine::health::NEWS;
 use stentor_proto::{
     Bytes, Message,
     ids::{ConversationId, ShardId},
@@ -90,10 +90,6 @@ pub(super) async fn run(node: Arc<SearchNode>, mut feed: ShardFeed) -> Result<()
 /// idle, and stores nothing.
 async fn wait_until_used(index: &Index, feed: &mut ShardFeed) -> Result<(), Refusal> {
     let (handlers, claims, shard) = (feed.handlers().clone(), Handlers::indexer_claims(feed.app())?, feed.shard());
-    // Nodes of 0.3.0 that share the index expect a state for each shard.
-    if feed.cluster().level() < wakeups::SINCE {
-        return Ok(());
-    }
     // The child of a split can have only notes, and a rescued shard only a state.
     if index.state(&claims.app, &shard_key(shard)).await.map_err(unavailable)?.is_some()
         || !feed.notes(b"").await?.is_empty()

@@ -151,7 +151,7 @@ impl SearchNode {
             Err(error) => return Err(error),
             Ok(_) => {}
         }
-        // Below apply level 5, during a restore, and until the node has heard of the apps.
+        // The instance is 0 during a restore, and until the node has heard of the apps.
         if cluster.instance() != 0 {
             apps.follow(self, &index, cluster).await?;
         }

@@ -22,8 +22,7 @@ impl Credit {
         config.credit_bytes + self.growth
     }
 
-    /// The bytes of the next `Credit` frame, if one is due. The threshold does not grow, since an older gateway ignores
-    /// credit above 1 MiB.
+    /// The bytes of the next `Credit` frame, if one is due. The threshold does not grow with the window.
     pub(super) fn grant(&mut self, now: u64, config: &Config) -> Option<u64> {
         if self.owed == 0 || self.owed < config.credit_bytes / 2 {
             return None;
