@@ -197,7 +197,7 @@ fn devices_that_hardly_pause_keep_every_promise_while_slow_brokers_restart() {
     let schedule = Some(Schedule(slow.chain(restarts).collect()));
     let workload = workload::Plan { users: 6, operations: 600, pause: ms(5), ..workload::Plan::small(0) };
     let plan = Plan { schedule, workload, shards: 1, park_after: Duration::ZERO, background: false, ..Plan::default() };
-    for seed in seeds_or(8..9) {
+    for seed in seeds_or(8..13) {
         let report = run(seed, &plan);
         assert!(report.violations.is_empty(), "{report}");
     }
@@ -208,7 +208,7 @@ fn devices_that_hardly_pause_keep_every_promise_while_slow_brokers_restart() {
 #[test]
 fn clusters_that_grow_and_replace_their_brokers_keep_every_promise() {
     let plan = Plan { brokers: 5, joining: 2, replace_after: Duration::from_secs(2), ..Plan::default() };
-    let seeds: Vec<u64> = seeds_or(0..4).collect();
+    let seeds: Vec<u64> = seeds_or(0..24).collect();
     let wrong: Vec<String> = thread::scope(|scope| {
         let some = |part: usize| seeds.iter().copied().skip(part).step_by(THREADS).collect::<Vec<_>>();
         let judge = |seeds: Vec<u64>| seeds.into_iter().map(|seed| run(seed, &plan)).collect::<Vec<Report>>();
