@@ -37,6 +37,9 @@ struct Args {
     /// The minimum number of faults in a run; in `all`, the exact number.
     #[arg(long)]
     faults: Option<u64>,
+    /// Report the longest send of `split-wait` and `split-large` without judging it.
+    #[arg(long)]
+    no_speed_limits: bool,
     /// Decides what is left to chance, as far as processes let it.
     #[arg(long, global = true, default_value_t = 1)]
     seed: u64,
@@ -208,6 +211,7 @@ async fn scenarios(args: &Args, binary: PathBuf) -> Result<bool, ClusterError> {
         let scenario = Scenario {
             size: args.size.unwrap_or(scenario.size),
             faults: args.faults.unwrap_or(scenario.faults),
+            has_speed_limits: !args.no_speed_limits,
             ..scenario
         };
         eprintln!("{}: {} on {}", kind.name(), scenario.size, binary.display());

@@ -58,6 +58,11 @@ fn seeds_or(default: Range<u64>) -> Range<u64> {
     from.parse().unwrap()..to.parse().unwrap()
 }
 
+/// Whether the seeds must reach every step of a workload. The default ones do, and so do 1,000 others; a few fresh ones may not.
+fn must_reach_every_step() -> bool {
+    seeds_or(0..1_000).count() >= 1_000
+}
+
 #[test]
 fn seeds_keep_every_promise_and_repeat_bit_for_bit() {
     if let Ok(seed) = env::var("STENTOR_SEED") {
@@ -143,7 +148,7 @@ fn calls_keep_their_rules_and_take_every_step() {
     let ends = ["HungUp", "Missed", "Cancelled", "Timeout"].map(|reason| format!("Ended {reason}"));
     let others = ["Left HungUp", "Left Timeout", "Left Removed", "CALL_FULL", "CALL_ANSWERED", "CALL_ENDED"];
     for step in ends.iter().map(String::as_str).chain(others) {
-        assert!(steps.contains(step), "no seed has reached {step}");
+        assert!(steps.contains(step) || !must_reach_every_step(), "no seed has reached {step}");
     }
 }
 
@@ -159,7 +164,7 @@ fn commits_keep_their_order() {
         steps.extend(report.call_steps);
     }
     for step in ["committed", "WRONG_EPOCH", "COMMIT_NEEDED"] {
-        assert!(steps.contains(step), "no seed has reached {step}");
+        assert!(steps.contains(step) || !must_reach_every_step(), "no seed has reached {step}");
     }
 }
 

@@ -159,10 +159,21 @@ async fn every_flip_all_over_the_end_of_the_wal_is_found() {
     flip_in_wal(MANY, |wal| (wal.len() - LAST_BYTES..wal.len()).step_by(61).map(|at| at * 8 + at % 8).collect()).await;
 }
 
+/// Each seed of `STENTOR_SEEDS=FROM..TO` flips one bit. Any `LAST_BYTES` seeds in a row meet each byte once.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "minutes: each byte of 64 KiB"]
 async fn every_byte_of_the_end_of_the_wal_is_found() {
-    flip_in_wal(MANY, |wal| (wal.len() - LAST_BYTES..wal.len()).map(|at| at * 8 + at % 8).collect()).await;
+    /// Odd, so that it permutes the bytes, and large, so that a few seeds are spread over all records.
+    const STRIDE: usize = 40_503;
+    let seeds = std::env::var("STENTOR_SEEDS").map_or(0..LAST_BYTES, |given| {
+        let (from, to) = given.split_once("..").unwrap();
+        from.parse().unwrap()..to.parse().unwrap()
+    });
+    let bit = |wal: &[u8], seed: usize| {
+        let at = wal.len() - LAST_BYTES + seed.wrapping_mul(STRIDE) % LAST_BYTES;
+        at * 8 + (at + seed / LAST_BYTES) % 8
+    };
+    flip_in_wal(MANY, |wal| seeds.map(|seed| bit(wal, seed)).collect()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

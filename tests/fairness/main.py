@@ -65,7 +65,7 @@ def peak_mib(pid: int) -> float:
     return math.inf
 
 
-def run(world: World, users: list[User], name: str, seconds: float) -> bool:
+def run(world: World, users: list[User], name: str, seconds: float, max_p99_ms: float) -> bool:
     load, (results, result) = FLOODS[name](world, world.user(name)), FORK.Pipe(duplex=False)
 
     async def flood() -> None:
@@ -84,7 +84,8 @@ def run(world: World, users: list[User], name: str, seconds: float) -> bool:
     flooder.join()
     peaks = {node["role"]: peak_mib(node["pid"]) for node in world.nodes()}
     checks = {
-        "SLOW": max(p99s) > MAX_P99_MS,
+        "FAILED": math.inf in p99s,
+        "SLOW": any(max_p99_ms < p99 < math.inf for p99 in p99s),
         "MEMORY": peaks["gateway"] > MAX_MEMORY_MIB,
         "NODE ENDED": math.inf in peaks.values(),
         "NOT FLOODED": not counts[load.proof],
@@ -100,7 +101,9 @@ def main() -> int:
     parser.add_argument("--seconds", type=float, default=15, help="of each flood; at least 4")
     parser.add_argument("--only", nargs="+", choices=FLOODS, default=list(FLOODS), metavar="FLOOD")
     parser.add_argument("--set", action="append", default=[], metavar="STENTOR__KEY=VALUE", help="for the gateway")
+    parser.add_argument("--no-speed-limits", action="store_true", help="report the p99 without judging it")
     args = parser.parse_args()
+    max_p99_ms = math.inf if args.no_speed_limits else MAX_P99_MS
     _, max_files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (max_files, max_files))
     with ExitStack() as cleanup:
@@ -117,7 +120,7 @@ def main() -> int:
         with ThreadPoolExecutor(USERS) as threads:
             list(threads.map(lambda user: world.index(user, "budget"), users))
         print(f"{'p99 in ms beside':26}" + "".join(f"{title:>8}" for title in (*KINDS, "MiB")), flush=True)
-        failed = [name for name in args.only if not run(world, users, name, args.seconds)]
+        failed = [name for name in args.only if not run(world, users, name, args.seconds, max_p99_ms)]
         world.failed = bool(failed)
     print(f"failed: {' '.join(failed)}" if failed else "passed")
     return int(bool(failed))

@@ -17,6 +17,7 @@ HERE = Path(__file__).resolve().parent
 SERVICE_CONFIG = (HERE.parents[1] / "docs/sdks/grpc.md").read_text().split("```json")[1].split("```")[0]
 CLIENTS = {"grpc-go": [sys.argv[1]], "grpcio": [sys.executable, HERE / "client.py"]}
 SENDS = 10_000
+ROUNDS = int(sys.argv[2])
 
 
 class Sender:
@@ -73,5 +74,5 @@ with Cluster() as cluster:
     rolling_restart(cluster)
     for library in CLIENTS:
         for mode in ("numbered", "unnumbered", "keyed"):
-            rate = statistics.median(stream_rate(cluster, library, mode) for _ in range(3))
+            rate = statistics.median(stream_rate(cluster, library, mode) for _ in range(ROUNDS))
             print(f"{library}: SendStream, {mode}: {rate:,.0f} messages per second", flush=True)

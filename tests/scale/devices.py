@@ -48,6 +48,7 @@ def options() -> argparse.Namespace:
     add("--foreground", action="store_true", help="devices ping every second, and detect a dead gateway within 3 s")
     add("--seconds", type=positive, default=20, metavar="S", help="how long the idle CPU is measured")
     add("--within", type=positive, default=180, metavar="S", help="the deadline for all devices to return")
+    add("--no-speed-limits", action="store_true", help="have no such deadline, and fail only if none returns for 300 s")
     add("--survivor-share", type=int, choices=range(1, 101), default=100, metavar="PERCENT", help=SURVIVOR_SHARE_HELP)
     add("--dir", type=Path, default=tempfile.gettempdir(), help="where the temporary cluster goes; not in memory")
     return parser.parse_args()
@@ -190,7 +191,7 @@ def kill_gateway(args: argparse.Namespace, cluster: MeasuredCluster, devices: De
     moving, lost, dropped = devices.sum("connected")[VICTIM], devices.sum("lost").total(), dropped_datagrams()
     log(f"killing {VICTIM} with {moving:,} devices")
     os.kill(cluster.node(VICTIM)["pid"], signal.SIGKILL)
-    killed = time.monotonic()
+    killed, within = time.monotonic(), None if args.no_speed_limits else args.within
 
     def returned() -> int:
         connected = devices.sum("connected")
@@ -203,9 +204,9 @@ def kill_gateway(args: argparse.Namespace, cluster: MeasuredCluster, devices: De
         ("99 % are", moving * 0.99),
         ("all are", moving),
     ):
-        devices.wait("returned", returned, int(goal), killed + args.within)
+        devices.wait("returned", returned, int(goal), killed + (within or math.inf))
         rows.append(Row(f"time until {name} back, s", time.monotonic() - killed))
-    rows[-1].most = args.within
+    rows[-1].most = within
     return [
         *rows,
         Row("further connections lost meanwhile", devices.sum("lost").total() - lost - moving, most=moving // 100),

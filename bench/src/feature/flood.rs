@@ -68,6 +68,9 @@ pub struct FloodSettings {
     /// Fail if the flood multiplies the median p99 by more
     #[arg(long, value_name = "FACTOR", default_value_t = 2.0, value_parser = parse::rate)]
     limit: f64,
+    /// Report that factor without judging it
+    #[arg(long, conflicts_with = "limit")]
+    no_speed_limits: bool,
 }
 
 /// The outcomes of the flooder's unary calls.
@@ -119,7 +122,9 @@ pub(super) async fn run(
     let (alone, mut beside) = (Phase::new("alone", alone), Phase::new("beside the flood", beside));
     let (mut measured, factor) = (Measured::default(), beside.median.latency.p99_ms / alone.median.latency.p99_ms);
     beside.median.figures.insert("p99_factor".into(), factor);
-    measured.limit("the flood's factor on the p99", factor, settings.limit);
+    if !settings.no_speed_limits {
+        measured.limit("the flood's factor on the p99", factor, settings.limit);
+    }
     measured.phases = vec![alone, beside];
     Ok(measured)
 }

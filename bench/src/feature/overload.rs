@@ -30,6 +30,7 @@ use crate::{
     caller::{self, Caller},
     parse,
     report::Phase,
+    scrape::Scrape,
 };
 
 const CONNECTIONS: usize = 16;
@@ -48,6 +49,7 @@ const NORMAL_LOAD: f64 = 0.25;
 const RECOVERY_S: f64 = 10.0;
 const PROBE_INTERVAL: Duration = Duration::from_millis(100);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
+const MAX_MEMORY_MIB: f64 = 1024.0;
 const BYSTANDER: &str = "bystander";
 const LATE: &str = "late_or_failed_calls";
 
@@ -72,9 +74,12 @@ pub struct OverloadSettings {
     /// Fail if a smaller share of the peak is acknowledged in time
     #[arg(long, value_name = "PERCENT", default_value_t = 70.0, value_parser = parse::rate)]
     min_percent: f64,
-    /// Fail if a node's resident memory exceeds this
-    #[arg(long, value_name = "MIB", default_value_t = 1024.0, value_parser = parse::rate)]
-    max_memory: f64,
+    /// Report that share and the latency after the recovery without judging them
+    #[arg(long, conflicts_with = "min_percent")]
+    no_speed_limits: bool,
+    /// Fail if a node's resident memory exceeds this [default: 1024, or a broker's budget for its cache if that is more]
+    #[arg(long, value_name = "MIB", value_parser = parse::rate)]
+    max_memory: Option<f64>,
 }
 
 struct Load {
@@ -104,6 +109,7 @@ struct Tally {
 pub(super) async fn run(cluster: &mut Local, settings: &OverloadSettings) -> Result<Measured, BenchError> {
     let load = Arc::new(Load::prepare(cluster.target()?, settings).await?);
     let bystander = Caller::user(&load.target, BYSTANDER).await?;
+    let broker_budget_mib = read_broker_budget_mib(&load.target).await?;
     let (step_s, heads) = ((settings.seconds / 10.0).min(10.0), load.heads().await?);
     let (peak, window) = load.find_peak(step_s).await?;
     check(peak.count > 0, || "no message was acknowledged in time".into())?;
@@ -124,9 +130,17 @@ pub(super) async fn run(cluster: &mut Local, settings: &OverloadSettings) -> Res
     let [gateway_mib, broker_mib] = [probes.gateway_kib, probes.broker_kib].map(|kib| kib as f64 / 1024.0);
     let figures = [("of_peak_percent", percent), ("gateway_peak_mib", gateway_mib), ("broker_peak_mib", broker_mib)];
     during.figures.extend(figures.map(|(name, value)| (name.into(), value)));
-    measured.limit("the lost percentage of the peak", 100.0 - percent, 100.0 - settings.min_percent);
-    measured.limit("a node's memory in MiB", gateway_mib.max(broker_mib), settings.max_memory);
-    measured.limit("the median in ms after the recovery", after.latency.p50_ms, (2.0 * before.latency.p50_ms).ceil());
+    if !settings.no_speed_limits {
+        measured.limit("the lost percentage of the peak", 100.0 - percent, 100.0 - settings.min_percent);
+        measured.limit(
+            "the median in ms after the recovery",
+            after.latency.p50_ms,
+            (2.0 * before.latency.p50_ms).ceil(),
+        );
+    }
+    measured.limit("a gateway's memory in MiB", gateway_mib, settings.max_memory.unwrap_or(MAX_MEMORY_MIB));
+    let max_broker_mib = settings.max_memory.unwrap_or(broker_budget_mib.max(MAX_MEMORY_MIB));
+    measured.limit("a broker's memory in MiB", broker_mib, max_broker_mib);
     measured.limit("the number of failed calls after the recovery", after.figures[LATE], 0.0);
     measured.limit("the number of failed calls of the other user and the admin", probes.failures as f64, 0.0);
     let phases = [
@@ -140,6 +154,22 @@ pub(super) async fn run(cluster: &mut Local, settings: &OverloadSettings) -> Res
     ];
     measured.phases = phases.into_iter().map(|(name, outcome)| Phase::new(name, vec![outcome])).collect();
     Ok(measured)
+}
+
+/// The brokers of a local cluster size their cache by the machine's memory, up to 1 GiB, so no constant bounds them.
+async fn read_broker_budget_mib(target: &Target) -> Result<f64, BenchError> {
+    let missing = || BenchError::Cluster("no broker reports the size of its cache".into());
+    let http = target.nodes().iter().filter(|node| node.role == "broker").find_map(|node| node.http);
+    let scrape = Scrape::of(http.ok_or_else(missing)?).await.map_err(BenchError::io("read a broker's metrics"))?;
+    let cache_bytes = scrape.value("stentor_broker_queue_limit_bytes{queue=\"dirty_rows\"}").ok_or_else(missing)?;
+    let replicas = scrape.value("stentor_broker_hosted_replicas").ok_or_else(missing)?;
+    Ok(broker_budget_mib(cache_bytes / f64::from(1 << 20), replicas))
+}
+
+/// The sum of docs/operations/configuration.md, "Memory", with the default `tail_bytes`.
+fn broker_budget_mib(cache_mib: f64, replicas: f64) -> f64 {
+    let (log, checkpoints, tails, block_caches) = (cache_mib.clamp(64.0, 512.0), 64.0, 4.0 * replicas, 72.0);
+    (cache_mib + log + checkpoints + tails + block_caches).ceil()
 }
 
 fn conversation(number: usize) -> String {

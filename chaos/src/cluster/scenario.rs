@@ -98,6 +98,8 @@ pub struct Scenario {
     pub size: u64,
     /// At least so many faults must have met it; except while random nodes are killed, exactly so many are made.
     pub faults: u64,
+    /// A split without kills fails if a send waits too long, which also depends on the machine.
+    pub has_speed_limits: bool,
 }
 
 impl Scenario {
@@ -114,7 +116,7 @@ impl Scenario {
             Kind::SplitWait => (64, 0),
             Kind::SplitLarge => (1_000, 0),
         };
-        Self { kind, binary, seed, size, faults }
+        Self { kind, binary, seed, size, faults, has_speed_limits: true }
     }
 
     /// A few seconds of the same.
@@ -129,7 +131,7 @@ impl Scenario {
             Kind::SplitWait => (8, 0),
             Kind::SplitLarge => (20, 0),
         };
-        Self { kind, binary, seed, size, faults }
+        Self { kind, binary, seed, size, faults, has_speed_limits: true }
     }
 
     /// Makes it, on a cluster of its own.

@@ -94,7 +94,7 @@ impl Scenario {
         if self.kind != Kind::SplitLarge && hosts.len() < BROKERS {
             missing.push(format!("{} of {BROKERS} brokers have replicas", hosts.len()));
         }
-        if !has_kills && wait > WAIT_LIMIT {
+        if self.has_speed_limits && !has_kills && wait > WAIT_LIMIT {
             missing.push(format!("a send has waited {} ms, of at most {}", wait.as_millis(), WAIT_LIMIT.as_millis()));
         }
         let splits = Splits {

@@ -300,13 +300,15 @@ fn calls_follow_the_manual_on_every_replica() {
         let (from, to) = given.split_once("..").unwrap();
         from.parse().unwrap()..to.parse().unwrap()
     });
+    // The default seeds reach every step, and so do 500 others; a few fresh ones may not.
+    let must_reach_every_step = seeds == (0..SEEDS) || seeds.end - seeds.start >= 500;
     let reached: BTreeSet<_> = seeds.flat_map(|seed| simulate(seed, Box::pin(play(seed, Place::twin)))).collect();
     let wanted = "Ended HungUp,Ended Missed,Ended Cancelled,Ended Declined,Ended Busy,Ended Timeout,Ended Removed,\
                   Left HungUp,Left Timeout,Left Removed,Declined Declined,Declined Busy,Moved Unspecified,\
                   CALL_ENDED,CALL_FULL,CALL_ANSWERED,NOT_IN_CALL,MUTED,PERMISSION_DENIED,NOT_A_PARTICIPANT,\
                   UNKNOWN_CONVERSATION,CLIENT_ID_REUSED,repeat,deleted with a room";
     let missing: Vec<_> = wanted.split(',').filter(|step| !reached.contains(*step)).collect();
-    assert!(missing.is_empty(), "no seed has reached {missing:?}");
+    assert!(missing.is_empty() || !must_reach_every_step, "no seed has reached {missing:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -13,6 +13,7 @@ use tokio::time::sleep;
 use super::{World, large::fill, registration, until_some};
 use crate::api::ways::Way;
 
+/// `STENTOR_PUSH_KILLS` sets another number.
 const KILLS: usize = 20;
 /// All are in one large group. The first ones are also in the small groups, and have two devices.
 const USERS: usize = 150;
@@ -81,6 +82,7 @@ fn wrong_screens(world: &World, tokens: &[(String, String)], unread: &Unread) ->
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "takes minutes; make soak ONLY=push-kills"]
 async fn every_unread_message_is_shown_and_every_badge_equals_a_recount() {
+    let kills = std::env::var("STENTOR_PUSH_KILLS").map_or(KILLS, |kills| kills.parse().unwrap());
     let (world, users) = (World::with_nodes("3", "2").await, Vec::from_iter((0..USERS).map(|n| format!("u{n}"))));
     world.admin.ok("Admin/SetPushDelivery", json!({ "delayMs": 1_000 })).await;
     fill(&world, &users).await;
@@ -91,7 +93,7 @@ async fn every_unread_message_is_shown_and_every_badge_equals_a_recount() {
         world.admin.ok("Push/Register", request).await;
         tokens.push((user.clone(), format!("{user}-tablet")));
     }
-    for round in 0..KILLS {
+    for round in 0..kills {
         world.group(&format!("room-{round}"), &Vec::from_iter(users[..ACTIVE].iter().map(String::as_str))).await;
     }
     let (received, mut unread) = (world.received.clone(), Unread::new());
@@ -101,7 +103,7 @@ async fn every_unread_message_is_shown_and_every_badge_equals_a_recount() {
             sleep(OUTAGE).await;
         }
     });
-    for round in 0..KILLS {
+    for round in 0..kills {
         Box::pin(chat(&world, &users, round, &mut unread)).await;
         // The kills fall before, into and after the first attempts and the saves.
         sleep(Duration::from_millis([300, 1_050, 2_500, 6_000, 17_000][round % 5])).await;
@@ -132,7 +134,7 @@ async fn every_unread_message_is_shown_and_every_badge_equals_a_recount() {
     let name = |it: &Value| format!("{}{}{}", it["token"], it["notification"]["tag"], it["notification"]["seq"]);
     let repeats = alerts.len() - alerts.iter().map(name).collect::<std::collections::BTreeSet<_>>().len();
     eprintln!(
-        "{KILLS} kills: {} devices right {took:.1?} after the last; {} alerts, {repeats} of them repeats",
+        "{kills} kills: {} devices right {took:.1?} after the last; {} alerts, {repeats} of them repeats",
         tokens.len(),
         alerts.len()
     );
