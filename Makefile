@@ -7,8 +7,8 @@ DIST = "$$CARGO_TARGET_DIR/dist/stentor"
 # What is shipped and measured links RocksDB from source.
 SOURCE_ENV = export STENTOR_PREBUILT=0 && . scripts/env.sh
 
-.PHONY: help setup dev build run test test-rust test-clients one web wasm reference deploy-check release verify fix \
-  bench peers soak soak-list chaos fault-table web-figures sizing sizing-measure
+.PHONY: help setup dev build run test test-changed test-rust test-clients one web wasm reference deploy-check release verify fix \
+  bench peers soak figures release-check soak-list chaos fault-table web-figures sizing sizing-measure
 help:
 	@echo "make run            build, start a cluster, replay real conversations (ARGS=--exit: then end)"
 	@echo "make dev            build the binary quickly, as bin/stentor"
@@ -17,13 +17,17 @@ help:
 	@echo "make peers          install the servers that 'stentor bench peers' compares with, and build it"
 	@echo
 	@echo "make test           everything of verify, test-rust and test-clients"
+	@echo "make test-changed   the lints and tests that the changes since HEAD can affect (BASE=COMMIT)"
 	@echo "make verify         formats, lints, types and licences; make fix mends what it can"
 	@echo "make test-rust      the Rust tests"
 	@echo "make test-clients   SDKs, browsers, XMPP and the files in deploy/ (make deploy-check: only those)"
 	@echo "make one CRATE=engine [TEST=NAME] [T=FILTER]   a crate's unit tests, or its test target NAME"
-	@echo "make soak           the long tests, stalest first; it resumes (BUDGET=60m, ONLY=NAME)"
-	@echo "make soak-list      the steps of soak with their last results"
-	@echo "make chaos          one step of soak by name, as are make split-test and others (ARGS=--help)"
+	@echo
+	@echo "make soak           the fault tests that have no valid result (BUDGET=60m, ONLY=NAME)"
+	@echo "make release-check  the same at full depth, other people's programs, and builds (BUDGET, ONLY)"
+	@echo "make figures        the measurements, with their limits on speed (BUDGET, ONLY)"
+	@echo "make soak-list      the results and the verdict of soak (SUITE=release-check or figures)"
+	@echo "make chaos          one step at full depth, as are make split-test and others (ARGS=--help)"
 	@echo
 	@echo "make web            build chat, console and TypeScript SDK into web/dist"
 	@echo "make wasm           build the WebAssembly module of encryption, then web/dist"
@@ -32,7 +36,7 @@ help:
 	@echo "make web-figures    run the browser tests at full size, and renew the pictures in docs/"
 	@echo "make release        check advisories, and write all archives into dist/"
 	@echo
-	@echo "STENTOR_BIN=PATH gives release and the steps of soak a prebuilt binary."
+	@echo "STENTOR_BIN=PATH gives release and the steps of the three suites a prebuilt binary."
 
 setup:
 	@scripts/setup.sh
@@ -48,6 +52,9 @@ run: dev
 
 test:
 	@scripts/setup.sh test && scripts/test.sh
+
+test-changed:
+	@scripts/setup.sh test && scripts/test.sh changed $(BASE)
 
 test-rust test-clients:
 	@scripts/setup.sh test && scripts/test.sh $(@:test-%=%)
@@ -71,14 +78,14 @@ deploy-check: dev
 release: $(if $(STENTOR_BIN),,build)
 	@scripts/setup.sh verify && . scripts/env.sh && scripts/release.py $(or $(STENTOR_BIN),$(DIST)) $(ARGS)
 
-# tests/soak/steps.toml has the commands of soak, and of the targets that run a part of it.
-SOAK = { command -v python3 >/dev/null || scripts/setup.sh verify; } && exec python3 tests/soak/soak.py
+# tests/soak/steps.toml has the commands of the three suites, and of the targets that run a part of them.
+SOAK = { command -v python3 >/dev/null || scripts/setup.sh verify; } && PYTHONPATH=tests exec python3 tests/soak/soak.py
 
-soak: setup
-	@$(SOAK) $(if $(BUDGET),--budget $(BUDGET)) $(addprefix --only ,$(ONLY)) -- $(if $(ONLY),$(ARGS))
+soak figures release-check: setup
+	@$(SOAK) --suite $@ $(if $(BUDGET),--budget $(BUDGET)) $(addprefix --only ,$(ONLY)) -- $(if $(ONLY),$(ARGS))
 
 soak-list:
-	@$(SOAK) --list
+	@$(SOAK) --list $(addprefix --suite ,$(SUITE))
 
 %-test: setup
 	@$(SOAK) --only $@ -- $(ARGS)

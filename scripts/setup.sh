@@ -2,6 +2,7 @@
 # Makes sure that everything a build needs is there: cargo, a C++ compiler, libclang (for the bindings of RocksDB).
 # `setup.sh test` also looks for what the clients of the tests need: curl, Chromium, iproute2, and the versions of Java, Maven and Python.
 # `setup.sh browsers` also looks for Firefox, and for WebKitGTK with its driver and a virtual display.
+# `setup.sh network` also looks for iproute2.
 # coturn is not installed, since its package starts a server: the tests unpack it with coturn.sh.
 # Installs what is missing on Debian and its kin when run as root; otherwise names the packages and fails.
 # Must never touch anything when nothing is missing.
@@ -49,7 +50,7 @@ if [ "${1:-}" = browsers ]; then
   command -v xvfb-run >/dev/null || packages+=(xvfb)
   command -v xauth >/dev/null || packages+=(xauth)
 fi
-if [ "${1:-}" = test ] || [ "${1:-}" = browsers ]; then
+if [ "${1:-}" = test ] || [ "${1:-}" = browsers ] || [ "${1:-}" = network ]; then
   PATH=$PATH:/usr/sbin:/sbin command -v ip >/dev/null || packages+=(iproute2)
 fi
 if [ "${1:-}" = test ] || [ "${1:-}" = verify ]; then

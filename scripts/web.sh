@@ -5,8 +5,8 @@
 #   npm ARGS…        runs npm
 #   suite FILE ARGS… runs a program of tests/ that imports the cluster harness
 #   check, fix       format, lints and types
-#   unit             compares web/dist with a new build, and runs the unit tests
-#   test             the browser tests without the tag @soak
+#   unit [ARGS…]     compares web/dist with a new build, and runs the unit tests; ARGS go to Vitest
+#   test [ARGS…]     the browser tests without the tag @soak
 #   browser [ARGS…]  all browser tests; ARGS go to Playwright
 #   figures [ARGS…]  the same at full size and with time limits; writes docs/images
 set -euo pipefail
@@ -69,9 +69,9 @@ case ${1:-} in
   figures) STENTOR_FIGURES=1 STENTOR_SCREENSHOTS=$PWD/docs/images browser "${@:2}" ;;
   unit)
     step "built pages are committed" is_committed
-    step "unit tests of TypeScript" npm test --silent
+    step "unit tests of TypeScript" npm test --silent -- "${@:2}"
     ;;
-  test) step "browser tests" browser --grep-invert @soak ;;
+  test) step "browser tests" browser --grep-invert @soak "${@:2}" ;;
   *) sed -n '2,11s/^# //p' scripts/web.sh >&2 && exit 2 ;;
 esac
 exit "$failed"

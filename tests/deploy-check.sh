@@ -94,7 +94,7 @@ fi
 if ! command -v dpkg-query >/dev/null; then
   skip "image" "it is built on Debian"
 elif [[ $(ldd "$stentor") == *librocksdb* ]]; then
-  # An image takes Debian's libraries only. `make soak` checks the one of the shipped binary.
+  # An image takes Debian's libraries only. `make release-check` checks the one of the shipped binary.
   step "image of a stand-in binary" image /usr/bin/true
 else
   step "image" image "$stentor"

@@ -1,5 +1,5 @@
 // Runs the Kafka sink against a real broker on loopback: a missing topic, order and partitions, size limits, an outage with
-// splits, TLS, SASL, client certificates, compression, a leader change and a quota. `make soak ONLY=kafka-test` runs it.
+// splits, TLS, SASL, client certificates, compression, a leader change and a quota. `make release-check ONLY=kafka-test` runs it.
 
 import assert from "node:assert/strict";
 import { execFile, execFileSync } from "node:child_process";

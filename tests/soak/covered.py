@@ -1,4 +1,5 @@
-"""Checks that each ignored Rust test and each Cargo feature has a step in steps.toml, or is run by `make test`.
+"""Checks that each ignored Rust test and each Cargo feature has a step in steps.toml, or is run by `make test`, and that
+the table's steps keep its rules.
 
 It reads the sources of the workspace in the current folder, and compiles nothing.
 """
@@ -11,8 +12,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from support.workspace import Workspace, load
+from table import Step, Table, compiled, values
+
 Object = dict[str, Any]
 
+SOAK_MINUTES = 120
 IGNORED = re.compile(r"^( *)#\[(?:cfg_attr\(.*, *)?ignore\b.*\n(?:.*\n)*?.*\bfn (\w+)", re.MULTILINE)
 
 
@@ -38,10 +43,6 @@ def ignored_tests(folder: Path, manifest: Object) -> Iterator[Test]:
         for match in IGNORED.finditer(source):
             inline = re.findall(r"(?m)^mod (\w+) \{", source[: match.start()])[-1:] if match[1] else []
             yield Test(manifest["package"]["name"], target, "::".join([*modules, *inline, match[2]]))
-
-
-def values(option: str, command: str) -> list[str]:
-    return re.findall(rf" {option}[ =](\S+)", command)
 
 
 def runs(command: str, test: Test) -> bool:
@@ -80,12 +81,12 @@ def enabled_features(workspace: Object, manifests: dict[str, Object], commands: 
     return enabled
 
 
-def problems(root: Path, table: Object) -> Iterator[str]:
+def uncovered(root: Path, table: Table) -> Iterator[str]:
     workspace = read(root / "Cargo.toml")["workspace"]
     files = [file for member in workspace["members"] for file in root.glob(f"{member}/Cargo.toml")]
     folders = {file.parent: read(file) for file in sorted(files)}
     manifests = {manifest["package"]["name"]: manifest for manifest in folders.values()}
-    commands = [line for step in table["steps"].values() for line in step["command"].splitlines()]
+    commands = [line for step in table.steps for line in step.command.splitlines()]
 
     tests = [test for folder, manifest in folders.items() for test in ignored_tests(folder, manifest)]
     left = {
@@ -98,18 +99,46 @@ def problems(root: Path, table: Object) -> Iterator[str]:
         name: f"the feature {name}" for name in sorted(features - enabled_features(workspace, manifests, commands))
     }
 
-    elsewhere: dict[str, str] = table.get("elsewhere", {})
+    elsewhere = table.elsewhere
     for text, file in elsewhere.items():
         if not (root / file).is_file() or text.rpartition("/")[2] not in (root / file).read_text():
             yield f"[elsewhere] names {file} for {text}, which does not mention it"
     yield from (f"{what} has no step" for name, what in left.items() if not any(text in name for text in elsewhere))
-    known = table.get("needs", {}) | table.get("builds", {})
-    for name, step in table["steps"].items():
-        yield from (
-            f"the step {name} has the unknown need {need}" for need in step.get("needs", []) if need not in known
-        )
+
+
+def flaws_of_step(step: Step, table: Table, workspace: Workspace) -> Iterator[str]:
+    yield from (f"has the unknown need {it}" for it in step.needs if it not in table.needs | table.builds)
+    yield from (
+        f"has the input {it}, which does not exist" for it in table.named_inputs(step) if not workspace.under(it)
+    )
+    inputs = table.inputs(step, workspace)
+    words = re.findall(r"[\w./-]+", f"{step.command} {step.args}")
+    yield from (
+        f"runs {it}, which is not among its inputs" for it in words if it in workspace.files and it not in inputs
+    )
+    if not any(map(workspace.owner, inputs)):
+        yield "has no crate among its inputs"
+    for line in step.command.splitlines():
+        targets = {target for crate, _ in compiled(line, workspace) for target in crate.test_targets}
+        yield from (f"names the unknown test target {it}" for it in values("--test", line) if it not in targets)
+        yield from (f"names the unknown crate {it}" for it in values("-p", line) if it not in workspace.crates)
+    if step.args and "$@" not in step.command and "$1" not in step.command:
+        yield "does not use its `args`"
+    if step.suite == "soak":
+        yield from (f"is in the soak, and can be skipped for {it}" for it in step.needs if it in table.needs)
+        if step.name not in (other.name for other in table.suite("release-check")):
+            yield "is in the soak, and not in release-check"
+
+
+def flaws(table: Table, workspace: Workspace) -> Iterator[str]:
+    found = (f"the step {step.name} {flaw}" for step in table.steps for flaw in flaws_of_step(step, table, workspace))
+    yield from dict.fromkeys(found)
+    builds = {name: build for step in table.suite("soak") for name, build in table.builds_of(step).items()}
+    minutes = sum(step.minutes for step in table.suite("soak")) + sum(build.minutes for build in builds.values())
+    if minutes > SOAK_MINUTES:
+        yield f"the soak and its builds are estimated at {minutes:g} min, of at most {SOAK_MINUTES}"
 
 
 if __name__ == "__main__":
-    found = list(problems(Path.cwd(), read(Path(__file__).with_name("steps.toml"))))
-    sys.exit("\n".join(f"tests/soak/steps.toml: {problem}" for problem in found) or None)
+    problems = [*uncovered(Path.cwd(), Table.read()), *flaws(Table.read(), load())]
+    sys.exit("\n".join(f"tests/soak/steps.toml: {problem}" for problem in problems) or None)

@@ -1,4 +1,4 @@
-"""Runs the steps of steps.toml, and records their results outside the clone. docs/internals/simulation.md has the manual."""
+"""Runs a suite of steps.toml, and records the results outside the clone. docs/internals/simulation.md has the manual."""
 
 import argparse
 import hashlib
@@ -12,32 +12,23 @@ import subprocess
 import sys
 import threading
 import time
-import tomllib
-from contextlib import suppress
-from dataclasses import asdict, dataclass, field
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import IO
 
-TABLE = Path(__file__).with_name("steps.toml")
+from support import workspace
+from table import PATH, SUITES, Build, Step, Table
+
 STATE = Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local/state") / "stentor/soak"
 RECORD = STATE / "record.jsonl"
 # A step that hangs is stopped after this multiple of its minutes, plus the time of a cold build.
 TIMEOUT_FACTOR, BUILD_MINUTES = 4, 60
 STOP_TIMEOUT_S = 30
 INTERRUPTS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
-
-
-@dataclass
-class Step:
-    name: str
-    command: str
-    minutes: float
-    needs: list[str] = field(default_factory=list)
-    seeds: int = 0
-
-    @property
-    def log(self) -> Path:
-        return STATE / f"{self.name.replace('/', '.')}.log"
+# With autogroup scheduling, `nice` counts only within a session.
+LOWEST_PRIORITY = "renice -n 19 -p $$ || true; echo 19 >/proc/self/autogroup || true"
 
 
 @dataclass
@@ -47,8 +38,14 @@ class Result:
     outcome: str
     commit: str
     began: float
+    suite: str = ""
+    # The hash of the step's inputs. It is empty if they changed during the run.
+    key: str = ""
     seconds: float = 0
+    build_seconds: float = 0
+    # The last seed or range of seeds, and the number of seeds that passed.
     seed: str = ""
+    seeds: int = 0
     note: str = ""
 
 
@@ -63,17 +60,45 @@ def current_commit() -> str:
     return f"{head}+{hashlib.sha256(changes).hexdigest()[:4]}" if changes else head
 
 
-def last_results() -> dict[str, Result]:
-    lines = RECORD.read_text().splitlines() if RECORD.exists() else []
-    return {result.step: result for result in (Result(**json.loads(line)) for line in lines)}
+def read_record() -> list[Result]:
+    return [Result(**json.loads(line)) for line in RECORD.read_text().splitlines()] if RECORD.exists() else []
 
 
-def choose_seeds(step: Step) -> dict[str, str]:
-    """The variables of a step's seeds. Those of the caller take precedence."""
-    given = os.environ.get("STENTOR_SEEDS")
-    first = int(os.environ.get("STENTOR_SEED") or (given.partition("..")[0] if given else secrets.randbelow(1 << 30)))
-    seeds = {"SEED": str(first), "PROPTEST_RNG_SEED": os.environ.get("PROPTEST_RNG_SEED", str(first))}
-    return seeds | ({"STENTOR_SEEDS": given or f"{first}..{first + step.seeds}"} if step.seeds else {})
+def current_keys(table: Table, steps: list[Step]) -> list[str]:
+    tree, binary = workspace.load(), os.environ.get("STENTOR_BIN")
+    digest = hashlib.sha256(Path(binary).read_bytes()).digest() if binary else b""
+    return [table.key(step, tree, digest) for step in steps]
+
+
+def standings(table: Table, steps: list[Step]) -> list[tuple[Step, str, Result | None]]:
+    """Each step with its state and its last run on today's inputs. Without such a run, it has its last one."""
+    record, rows = read_record()[::-1], list[tuple[Step, str, Result | None]]()
+    for step, key in zip(steps, current_keys(table, steps), strict=True):
+        runs = [result for result in record if result.step == step.name]
+        if valid := next((result for result in runs if result.key == key), None):
+            rows.append((step, valid.outcome, valid))
+        else:
+            last = next((result for result in runs if result.suite == step.suite), None)
+            rows.append((step, "stale" if last else "not run", last))
+    return rows
+
+
+def seed_variables(step: Step) -> Iterator[dict[str, str]]:
+    """The variables of each run of a step's command. Seeds of the caller take precedence, and make one run."""
+    given, single = os.environ.get("STENTOR_SEEDS"), os.environ.get("STENTOR_SEED")
+    first = int(single or (given.partition("..")[0] if given else secrets.randbelow(1 << 30)))
+    count, began, batches = step.batch or step.seeds, time.monotonic(), 0
+    while True:
+        seeds = {"SEED": str(first), "PROPTEST_RNG_SEED": os.environ.get("PROPTEST_RNG_SEED", str(first))}
+        yield seeds | ({"STENTOR_SEEDS": given or f"{first}..{first + count}"} if count else {})
+        first, batches, elapsed = first + count, batches + 1, time.monotonic() - began
+        if not step.batch or given or single or elapsed + elapsed / batches > 60 * step.minutes:
+            return
+
+
+def count_seeds(seeds: str) -> int:
+    first, _, end = seeds.partition("..")
+    return int(end) - int(first)
 
 
 def copy(source: IO[bytes], *targets: IO[bytes]) -> None:
@@ -99,23 +124,21 @@ def stop(process: subprocess.Popen[bytes]) -> None:
 
 
 class Soak:
-    def __init__(self, table: Path, args: list[str], shows_output: bool) -> None:
-        content = tomllib.loads(table.read_text())
-        self.steps = [Step(name, **row) for name, row in content["steps"].items()]
-        self.prologue: str = content.get("prologue", "")
-        self.needs: dict[str, str] = content.get("needs", {})
-        self.builds: dict[str, dict[str, str]] = content.get("builds", {})
-        self.args, self.shows_output = args, shows_output
-        self.built: dict[tuple[str, str], bool] = {}
+    def __init__(self, table: Table, args: list[str], shows_output: bool) -> None:
+        self.table, self.args, self.shows_output = table, args, shows_output
+        self.built: dict[tuple[str, int], bool] = {}
+        self.background: dict[str, subprocess.Popen[bytes]] = {}
+
+    def start(self, script: str, env: dict[str, str], output: int) -> subprocess.Popen[bytes]:
+        inherited = {name: value for name, value in os.environ.items() if name != "STENTOR_SEEDS"}
+        command = ["bash", "-c", f"set -euo pipefail\n{self.table.prologue}\n{script}", "soak", *self.args]
+        return subprocess.Popen(
+            command, env=inherited | env, stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True
+        )
 
     def bash(self, script: str, log: IO[bytes], env: dict[str, str], timeout_s: float | None = None) -> str:
         """Runs a script. Returns why it failed, or an empty string."""
-        inherited = {name: value for name, value in os.environ.items() if name != "STENTOR_SEEDS"}
-        command = ["bash", "-c", f"set -euo pipefail\n{self.prologue}\n{script}", "soak", *self.args]
-        pipe = subprocess.PIPE
-        process = subprocess.Popen(
-            command, env=inherited | env, stdin=subprocess.DEVNULL, stdout=pipe, stderr=pipe, start_new_session=True
-        )
+        process = self.start(script, env, subprocess.PIPE)
         copiers = [
             threading.Thread(target=copy, args=(source, log, *[shown.buffer] * self.shows_output), daemon=True)
             for source, shown in ((process.stdout, sys.stdout), (process.stderr, sys.stderr))
@@ -134,49 +157,94 @@ class Soak:
             for copier in copiers:
                 copier.join(1)
 
-    def missing_need(self, step: Step, log: IO[bytes]) -> str | None:
-        checks = (need for need in step.needs if need not in self.builds)
-        return next((need for need in checks if self.bash(f"{{ {self.needs[need]}; }} &>/dev/null", log, {})), None)
+    def builds(self, step: Step) -> dict[str, Build]:
+        has_binary = bool(os.environ.get("STENTOR_BIN"))
+        return {name: build for name, build in self.table.builds_of(step).items() if not (build.binary and has_binary)}
 
-    def build_and_run(self, step: Step, commit: str, log: IO[bytes], result: Result) -> str:
-        """Returns why the step failed, or an empty string."""
-        script = step.command
-        for name, build in ((name, self.builds[name]) for name in step.needs if name in self.builds):
-            if "binary" in build:
-                if os.environ.get("STENTOR_BIN"):
-                    continue
-                script = f'export STENTOR_BIN="{build["binary"]}"\n{script}'
-            if (name, commit) not in self.built:
-                self.built[name, commit] = not self.bash(f"exec >&2\n{build['command']}", log, {})
-            if not self.built[name, commit]:
-                return f"the build `{name}` has failed"
-        seeds = choose_seeds(step)
-        result.seed = seeds.get("STENTOR_SEEDS", seeds["SEED"])
-        repeat = f"{'STENTOR_SEEDS' if step.seeds else 'STENTOR_SEED'}={result.seed} make soak ONLY={step.name}"
-        repeat += f" ARGS={shlex.quote(shlex.join(self.args))}" if self.args else ""
-        notify(f"{step.name}: about {step.minutes:g} min; repeat with: {repeat}")
-        log.write(f"commit {commit}; repeat with: {repeat}\n".encode())
-        began = time.monotonic()
+    @contextmanager
+    def building_ahead(self, steps: list[Step]) -> Iterator[None]:
+        """Starts the background builds of these steps. They only fill the cache: a step repeats them, and sees the errors."""
+        builds = {name: build for step in steps for name, build in self.builds(step).items() if build.background}
+        try:
+            for name, build in builds.items():
+                notify(f"the build `{name}` runs in the background")
+                self.background[name] = self.start(f"{LOWEST_PRIORITY}\n{build.command}", {}, subprocess.DEVNULL)
+            yield
+        finally:
+            while self.background:
+                stop(self.background.popitem()[1])
+
+    def missing_need(self, step: Step, log: IO[bytes]) -> str | None:
+        checks = {need: self.table.needs[need] for need in step.needs if need not in self.table.builds}
+        return next((need for need, check in checks.items() if self.bash(f"{{ {check}; }} &>/dev/null", log, {})), None)
+
+    def build(self, step: Step, log: IO[bytes], result: Result) -> str:
+        """Returns why a build failed, or an empty string."""
+        began, tree = time.monotonic(), hash(frozenset(workspace.load().files.items()))
+        try:
+            for name, build in self.builds(step).items():
+                if (name, tree) not in self.built:
+                    notify(f"{step.name}: waiting for the build `{name}`")
+                    if name in self.background:
+                        self.background[name].wait()
+                        del self.background[name]
+                    self.built[name, tree] = not self.bash(f"exec >&2\n{build.command}", log, {})
+                if not self.built[name, tree]:
+                    return f"the build `{name}` has failed"
+            return ""
+        finally:
+            result.build_seconds = round(time.monotonic() - began, 1)
+
+    def execute(self, step: Step, log: IO[bytes], result: Result) -> str:
+        """Returns why the step's command failed, or an empty string."""
+        lines = [f'export STENTOR_BIN="{build.binary}"' for build in self.builds(step).values() if build.binary]
+        script = "\n".join([*lines, f"[ $# -gt 0 ] || set -- {step.args}", step.command])
         timeout_s = None if self.args else 60 * (TIMEOUT_FACTOR * step.minutes + BUILD_MINUTES)
-        failure = self.bash(script, log, seeds, timeout_s)
-        result.seconds = round(time.monotonic() - began, 1)
-        return failure
+        notify(f"{step.name}: about {step.minutes:g} min")
+        began = time.monotonic()
+        for variables in seed_variables(step):
+            seeds = variables.get("STENTOR_SEEDS")
+            result.seed = seeds or variables["SEED"]
+            repeat = f"{'STENTOR_SEEDS' if seeds else 'STENTOR_SEED'}={result.seed} make {step.suite} ONLY={step.name}"
+            repeat += f" ARGS={shlex.quote(shlex.join(self.args))}" if self.args else ""
+            notify(f"{step.name}: repeat with: {repeat}")
+            log.write(f"commit {result.commit}; repeat with: {repeat}\n".encode())
+            failure = self.bash(script, log, variables, timeout_s)
+            result.seconds = round(time.monotonic() - began, 1)
+            if failure:
+                return failure
+            result.seeds += count_seeds(seeds) if seeds else 0
+        # Cargo succeeds if a filter matches nothing, as after a test has moved.
+        if re.search(r"cargo\S* test .*--(lib|test) ", f"{step.command} ") and not self.args:
+            return "" if re.search(rb"test result: ok\. [1-9]", Path(log.name).read_bytes()) else "no test has run"
+        return ""
+
+    def is_recorded(self, step: Step) -> bool:
+        """Arguments and fewer seeds make another test, which must not replace the step's result and log."""
+        given, single = os.environ.get("STENTOR_SEEDS"), os.environ.get("STENTOR_SEED")
+        if step.batch:
+            has_fewer_seeds = bool(given or single)
+        else:
+            has_fewer_seeds = bool(step.seeds and (single or (given and count_seeds(given) < step.seeds)))
+        return not (self.args or has_fewer_seeds or "STENTOR_PRESENCE_USERS" in os.environ)
 
     def run(self, step: Step) -> Result:
-        result = Result(step.name, "skipped", current_commit(), time.time())
-        # Arguments and ranges of another length make another test, which must not replace the step's result and log.
-        first, _, end = os.environ.get("STENTOR_SEEDS", f"0..{step.seeds}").partition("..")
-        is_smaller = step.seeds and (int(end) - int(first) < step.seeds or "STENTOR_SEED" in os.environ)
-        is_recorded = not self.args and not is_smaller and "STENTOR_PRESENCE_USERS" not in os.environ
-        path = step.log if is_recorded else step.log.with_suffix(".unrecorded.log")
+        [key], is_recorded = current_keys(self.table, [step]), self.is_recorded(step)
+        result = Result(step.name, "skipped", current_commit(), time.time(), step.suite)
+        path = STATE / step.suite / f"{step.name.replace('/', '.')}{'' if is_recorded else '.unrecorded'}.log"
+        path.parent.mkdir(parents=True, exist_ok=True)
         with path.open("wb") as log:
             if need := self.missing_need(step, log):
                 result.note = f"it needs {need}"
             else:
-                result.note = self.build_and_run(step, result.commit, log, result)
+                result.note = self.build(step, log, result) or self.execute(step, log, result)
                 result.outcome = "failed" if result.note else "passed"
                 if binary := os.environ.get("STENTOR_BIN"):
                     result.note = f"{result.note} (STENTOR_BIN={binary})".strip()
+        if current_keys(self.table, [step]) == [key]:
+            result.key = key
+        else:
+            result.note = f"{result.note} (its inputs changed meanwhile)".strip()
         if result.outcome == "failed" and not self.shows_output:
             print(*path.read_text(errors="replace").splitlines()[-20:], sep="\n", file=sys.stderr)
         notify(
@@ -188,25 +256,41 @@ class Soak:
         return result
 
 
-def print_list(steps: list[Step]) -> None:
-    last, commit = last_results(), current_commit()
-    print(f"{'step':25}{'estimate':>9}  {'result':8}{'took':>9}  {'commit':14}{'date':17}seed or cause")
-    for step in steps:
-        line = f"{step.name:25}{step.minutes:>5g} min  "
-        if result := last.get(step.name):
+def verdict(suite: str, rows: list[tuple[Step, str, Result | None]]) -> str:
+    states = [state for _, state, _ in rows]
+    counts = ", ".join(
+        f"{states.count(it)} {it}" for it in ("passed", "failed", "skipped", "stale", "not run") if it in states
+    )
+    word = "PASSED" if set(states) == {"passed"} else "FAILED" if "failed" in states else "INCOMPLETE"
+    valid = [result for _, state, result in rows if result and state != "stale"]
+    steps, builds = sum(it.seconds for it in valid) / 60, sum(it.build_seconds for it in valid) / 60
+    commits = " ".join(dict.fromkeys(result.commit for result in valid)) or "no commit"
+    return (
+        f"make {suite}: {word}: {counts}; {steps + builds:.1f} min, including {builds:.1f} min of builds; at {commits}"
+    )
+
+
+def print_list(table: Table, suite: str) -> None:
+    rows, record = standings(table, table.suite(suite)), read_record()
+    print(f"Logs: {STATE / suite}. The seeds are those that passed, in all runs of all suites.")
+    print(
+        f"{'step':25}{'estimate':>9}  {'result':8}{'took':>9}{'builds':>10}{'seeds':>8}  {'commit':14}{'date':17}seed or cause"
+    )
+    for step, state, result in rows:
+        line = f"{step.name:25}{step.minutes:>5g} min  {state:8}"
+        if result:
+            seeds = sum(it.seeds for it in record if it.step == step.name) or ""
             date = time.strftime("%Y-%m-%d %H:%M", time.localtime(result.began))
-            line += f"{result.outcome:8}{result.seconds / 60:5.1f} min  {result.commit:14}{date} "
-        print(line + (f"{result.seed} {result.note}".strip() if result else "never run"))
-    passed = [last[step.name] for step in steps if step.name in last and last[step.name].outcome == "passed"]
-    here = sum(result.commit == commit for result in passed)
-    print(f"{len(passed)} of {len(steps)} steps have passed, {here} at this commit ({commit}). Logs: {STATE}")
+            line += f"{result.seconds / 60:5.1f} min{result.build_seconds / 60:6.1f} min{seeds:>8}  {result.commit:14}{date} "
+            line += f"{result.seed} {result.note}".strip()
+        print(line.rstrip())
+    print(verdict(suite, rows))
 
 
-def due(steps: list[Step]) -> list[Step]:
-    """The steps that have not passed at this commit. Those whose last run is oldest come first."""
-    last, passed = last_results(), ("passed", current_commit())
-    remaining = [it for it in steps if it.name not in last or (last[it.name].outcome, last[it.name].commit) != passed]
-    return sorted(remaining, key=lambda step: last[step.name].began if step.name in last else 0)
+def due(table: Table, suite: str) -> list[Step]:
+    """The steps without a valid pass. Those whose last run is oldest come first."""
+    rows = sorted(standings(table, table.suite(suite)), key=lambda row: row[2].began if row[2] else 0)
+    return [step for step, state, _ in rows if state != "passed"]
 
 
 def duration_s(text: str) -> float:
@@ -217,36 +301,41 @@ def duration_s(text: str) -> float:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--list", action="store_true", help="show the record")
+    parser.add_argument("--suite", choices=SUITES, help="the default is soak, and with --only a step's deepest")
+    parser.add_argument("--list", action="store_true", help="show the record and the verdict")
     parser.add_argument("--only", action="append", default=[], metavar="NAME", help="run this step or group")
     parser.add_argument("--budget", type=duration_s, default=float("inf"), help="start no step that would end later")
-    parser.add_argument("--table", type=Path, default=TABLE)
+    parser.add_argument("--table", type=Path, default=PATH)
     parser.add_argument("args", nargs="*", help="arguments for the commands, after --")
     options = parser.parse_args()
-    soak = Soak(options.table, options.args, shows_output=bool(options.only))
-    if options.list:
-        print_list(soak.steps)
-        return 0
+    table, suite = Table.read(options.table), options.suite or "soak"
     if not re.fullmatch(r"\d+\.\.\d+", os.environ.get("STENTOR_SEEDS", "0..0")):
         parser.error("STENTOR_SEEDS must be a range such as 100..200")
-    steps = [] if options.only else due(soak.steps)
+    if (binary := os.environ.get("STENTOR_BIN")) and not Path(binary).is_file():
+        parser.error(f"STENTOR_BIN names {binary}, which is no file")
+    if options.list:
+        print_list(table, suite)
+        return 0
+    steps = [] if options.only else due(table, suite)
     for name in options.only:
-        named = [step for step in soak.steps if name in (step.name, step.name.partition("/")[0])]
-        if not named:
-            parser.error(f"no step is named {name}; `make soak-list` shows the names")
+        if not (named := table.named(name, options.suite)):
+            parser.error(f"no step is named {name}; `make soak-list SUITE={suite}` shows the names")
         steps += [step for step in named if '"$@"' in step.command or not options.args]
     if options.args and not steps:
         parser.error("these steps take no arguments")
 
-    STATE.mkdir(parents=True, exist_ok=True)
-    deadline = time.monotonic() + options.budget
-    results = [soak.run(step) for step in steps if time.monotonic() + 60 * step.minutes <= deadline]
-    counts = {name: [it.step for it in results if it.outcome == name] for name in ("passed", "failed", "skipped")}
-    summary = ", ".join(f"{len(names)} {outcome}" for outcome, names in counts.items())
-    notify(f"{summary}, {len(steps) - len(results)} left for a later run" if steps else "all steps have passed")
-    if not_passed := counts["failed"] + counts["skipped"]:
+    soak, deadline = Soak(table, options.args, shows_output=bool(options.only)), time.monotonic() + options.budget
+    # Only the soak builds beside its steps: it has no limits on speed, and it must be short.
+    with soak.building_ahead(steps if suite == "soak" and not options.only else []):
+        steps.sort(key=lambda step: any(name in soak.background for name in step.needs))
+        results = [soak.run(step) for step in steps if time.monotonic() + 60 * step.minutes <= deadline]
+    if not_passed := [result.step for result in results if result.outcome != "passed"]:
         notify(f"not passed: {' '.join(not_passed)}")
-    return 1 if not_passed else 0
+    if len(results) < len(steps):
+        notify(f"{len(steps) - len(results)} left for a later run")
+    if not options.only:
+        print(verdict(suite, standings(table, table.suite(suite))))
+    return 1 if not_passed or (not options.only and not all(result.key for result in results)) else 0
 
 
 if __name__ == "__main__":

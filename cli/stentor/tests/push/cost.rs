@@ -40,7 +40,7 @@ async fn wave(world: &World, ann: &Way, users: &[(String, Way)], has_push: bool)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "a measurement; make soak ONLY=push-cost"]
+#[ignore = "a measurement; make figures ONLY=push-cost"]
 async fn cpu_time_per_recipient() {
     let world = World::start().await;
     let users: Vec<_> = (0..USERS).map(|n| (format!("u{n}"), world.user(&format!("u{n}")))).collect();
