@@ -5,9 +5,9 @@ use std::{io, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use rand::{Rng, RngExt};
-use stentor_engine::session::client::{Backoff, Draws};
 use stentor_proto::{
     Message,
+    backoff::{Backoff, Draws},
     method::{Method, gateways::Locate},
     v1::LocateResponse,
 };

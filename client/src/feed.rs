@@ -18,8 +18,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use prost::Message;
-use stentor_engine::session::client::{Backoff, Draws};
 use stentor_proto::{
+    backoff::{Backoff, Draws},
     method::{Method, feed},
     reason::Reason,
 };

@@ -86,7 +86,8 @@ pub use incoming::{From, Incoming};
 pub use message::{About, Event, Hidden, Message, Related, SendOptions, Sent, Signal, Text};
 pub use rtc::CallOptions;
 pub use signals::SignalOptions;
-pub use stentor_engine::session::client::{Backoff, Full};
+pub use stentor_engine::session::client::Full;
+pub use stentor_proto::backoff::Backoff;
 pub use stentor_proto::ids::{
     AppId, ClientId, ConversationId, DeviceId, Epoch, SendNo, Seq, SessionNo, StampMs, UserId, Version,
 };

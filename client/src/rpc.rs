@@ -17,8 +17,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use prost::Message;
-use stentor_engine::session::client::{Backoff, Draws};
 use stentor_proto::{
+    backoff::{Backoff, Draws},
     method::{self, Retry as RetryClass},
     v1::{request::Call, response},
 };

@@ -33,8 +33,8 @@ use std::{
     time::Duration,
 };
 
-use stentor_engine::session::client::{Backoff, Draws};
 use stentor_proto::{
+    backoff::{Backoff, Draws},
     reason::Reason,
     v1::{self, request::Call},
 };

@@ -6,11 +6,11 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration, vec};
 use arc_swap::ArcSwap;
 use futures_util::{Stream, stream};
 use parking_lot::Mutex;
-use rand::RngExt;
 use stentor_api::{Uplink, Uplinks};
 use stentor_engine::limits;
 use stentor_proto::{
     Message,
+    backoff::Backoff,
     ids::BrokerId,
     internal::{BrokerBatch, GatewayBatch, GatewayFrame, NodeReport, gateway_frame::Frame},
 };
@@ -28,8 +28,8 @@ const BATCH_BYTES: usize = 64 * 1024;
 const BATCH_FRAMES: usize = 512;
 /// The largest batch that is accepted from a broker: a page with the largest record, with room.
 const MAX_BATCH_BYTES: usize = 16 * 1024 * 1024;
-/// First and longest pause before a broken line is opened again, in ms.
-const REOPEN_MS: (u64, u64) = (20, 1_000);
+/// Before a broken line is opened again.
+const REOPEN: Backoff = Backoff { first_ms: 20, max_ms: 1_000 };
 
 #[derive(Default)]
 struct Queue {
@@ -178,17 +178,16 @@ async fn run(core: Arc<Core>, broker: BrokerId, link: Arc<Link>, uplink: Uplink)
         let began = Instant::now();
         match carry(&core, broker, &link, &uplink).await {
             // A line that lasted, or an attempt that timed out, needs no backoff.
-            _ if began.elapsed() > Duration::from_millis(REOPEN_MS.1) => failures = 0,
+            _ if began.elapsed() > Duration::from_millis(REOPEN.max_ms) => failures = 0,
             Ok(()) => {}
             Err(LineError::Broken(error)) if error.kind() == std::io::ErrorKind::Unsupported && failures == 0 => {
                 tracing::error!(event = "broker_unusable", %broker, %error, "cannot talk to this broker");
             }
             Err(error) => tracing::debug!(%broker, %error, "cannot attach"),
         }
-        let ceiling = (REOPEN_MS.0 << failures.min(10)).min(REOPEN_MS.1);
+        // With jitter, gateways that lost the same broker do not come back at the same moment.
+        let pause = REOPEN.equal_jitter_ms(failures, core.host.random());
         failures = failures.saturating_add(1);
-        // Half fixed, half drawn: gateways that lost the same broker do not come back at the same moment.
-        let pause = ceiling / 2 + core.host.rng().random_range(0..=ceiling / 2);
         tokio::time::sleep(Duration::from_millis(pause)).await;
     }
 }

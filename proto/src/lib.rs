@@ -1,8 +1,9 @@
-//! The types shared by all crates: protobuf messages, validated ids, client frames, event records and bundles. There is
-//! no I/O and no clock here. Decoding untrusted bytes never panics or allocates beyond a limit.
+//! The types shared by all crates: protobuf messages, validated ids, client frames, event records, bundles and backoff.
+//! There is no I/O and no clock here. Decoding untrusted bytes never panics or allocates beyond a limit.
 
 #![forbid(unsafe_code)]
 
+pub mod backoff;
 #[cfg(feature = "server")]
 pub mod bot_queries;
 pub mod bundle;

@@ -14,6 +14,7 @@ use stentor_engine::{
     parking::{Confirmed, Park, Told},
 };
 use stentor_proto::{
+    backoff::Backoff,
     ids::{BrokerId, Incarnation, META_SHARD, ReplicaId, ShardId},
     internal::{self, peer_frame::Message},
 };
@@ -37,9 +38,8 @@ use crate::{
 /// A shard without traffic parks after this long at the latest: thousands that begin or change their leader at once would
 /// keep each other from it by their heartbeats.
 const UNUSED: Duration = Duration::from_secs(1);
-/// Bounds of the wait after a failed attempt to park.
-const RETRY_LEAST: Duration = Duration::from_millis(500);
-const RETRY_MOST: Duration = Duration::from_secs(10);
+/// After a failed attempt to park. A parking that outlasts the longest wait has succeeded.
+const RETRY: Backoff = Backoff { first_ms: 500, max_ms: 10_000 };
 /// All parked replicas are looked at every so many pulses, about ten seconds.
 const AUDIT_ROUNDS: u32 = 66;
 /// Replicas that are looked at at a time.
@@ -80,9 +80,11 @@ pub(crate) fn round(node: &Node) {
 
 /// Delays the next attempt to park a shard that had to wake. The delay doubles while attempts fail.
 fn postpone(stable: &mut Stable, now: Duration) {
-    let has_lasted = now.saturating_sub(stable.since) > RETRY_MOST;
-    stable.retry_delay = if has_lasted { RETRY_LEAST } else { (stable.retry_delay * 2).clamp(RETRY_LEAST, RETRY_MOST) };
-    stable.since = now + stable.retry_delay;
+    if now.saturating_sub(stable.since) > Duration::from_millis(RETRY.max_ms) {
+        stable.failures = 0;
+    }
+    stable.since = now + RETRY.ceiling(stable.failures);
+    stable.failures = stable.failures.saturating_add(1);
 }
 
 /// A replica that does not tick although nobody keeps it parked would never stand for election again. None should be found.
@@ -306,6 +308,6 @@ mod tests {
             (stable.since - now).as_millis()
         };
         assert_eq!([HEARTBEAT; 7].map(&mut parked_for), [500, 1_000, 2_000, 4_000, 8_000, 10_000, 10_000]);
-        assert_eq!(parked_for(RETRY_MOST + HEARTBEAT), 500);
+        assert_eq!(parked_for(Duration::from_millis(RETRY.max_ms) + HEARTBEAT), 500);
     }
 }

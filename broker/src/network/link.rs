@@ -12,12 +12,10 @@ use std::{
 use futures_util::{FutureExt, Stream, StreamExt};
 use parking_lot::Mutex;
 use rand::RngExt;
-use stentor_engine::{
-    limits,
-    session::client::{Backoff, Draws},
-};
+use stentor_engine::limits;
 use stentor_proto::{
     Message as _,
+    backoff::{Backoff, Draws},
     ids::{BrokerId, Incarnation, ReplicaId, ShardId},
     internal::{self, PeerBatch, PeerFrame, peer_frame::Message},
     line,

@@ -7,11 +7,11 @@ use futures_util::future::BoxFuture;
 use rand::RngExt;
 use stentor_engine::{
     effect::Outcome,
-    session::client::{Backoff, Draws},
     slots::{self, Slots, is_wrong_shard},
 };
 use stentor_proto::{
     Bytes,
+    backoff::{Backoff, Draws},
     ids::{BrokerId, META_SHARD, ShardId},
     internal::{
         Command, Heads, HeadsDone, Lookup, LookupDone, NotLeader, Propose, Read, ReadDone, broker_frame::Frame as In,

@@ -11,10 +11,10 @@ use stentor_engine::{
     dedup::client_id::key_of,
     effect::Outcome,
     key::{Entity, RowKey},
-    session::client::{Backoff, Draws},
 };
 use stentor_proto::{
     Bytes,
+    backoff::{Backoff, Draws},
     ids::{AppId, ShardId, StampMs},
     internal::{Command, DiskUsageRequest, UploadUsage, command::Op},
     reason::Reason,

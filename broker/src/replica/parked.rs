@@ -57,8 +57,8 @@ pub(crate) struct Stable {
     pub(crate) committed: u64,
     /// In the future while a failed attempt to park is not repeated. While the shard is parked: when it parked.
     pub(crate) since: Duration,
-    /// The wait after the last failed attempt.
-    pub(crate) retry_delay: Duration,
+    /// Failed attempts to park in a row.
+    pub(crate) failures: u32,
 }
 
 impl Parking {

@@ -9,10 +9,9 @@ use stentor_engine::{
     cluster_time::ClusterTime,
     key::Parts,
     limits,
-    session::client::Draws,
     task::{Task, TaskKind, Window},
 };
-use stentor_proto::ids::AppId;
+use stentor_proto::{backoff::Draws, ids::AppId};
 use stentor_raft_store::{ReadError, ShardReader};
 use tokio::time::Instant;
 

@@ -1,6 +1,6 @@
 //! Seeded random numbers. Each purpose has its own stream, so adding a draw in one place does not change the others.
 
-use stentor_engine::session::client::Draws;
+use stentor_proto::backoff::Draws;
 
 /// A stream of draws.
 #[derive(Debug, Clone)]

@@ -9,9 +9,10 @@ use std::{
 
 use futures_util::{TryFutureExt, future::BoxFuture};
 use parking_lot::Mutex;
-use stentor_engine::session::client::{Backoff, Draws, RetryBudget, retry_after_ms};
+use stentor_engine::session::client::{RetryBudget, retry_after_ms};
 use stentor_proto::{
     Bytes, Message,
+    backoff::{Backoff, Draws},
     ids::ConversationId,
     method::{Method, Retry},
     reason::Reason,

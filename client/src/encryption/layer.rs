@@ -4,12 +4,10 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::{FutureExt, future::BoxFuture};
-use stentor_engine::session::{
-    client::{Backoff, Draws},
-    signals,
-};
+use stentor_engine::session::signals;
 use stentor_mls::{Device, ENCRYPTED_TYPE, Error, Result, pb};
 use stentor_proto::{
+    backoff::{Backoff, Draws},
     method::Method,
     reason::Reason,
     v1::{self, request::Call},

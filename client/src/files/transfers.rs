@@ -3,8 +3,11 @@
 use std::{io, sync::Arc, time::Duration};
 
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
-use stentor_engine::session::client::{Backoff, Draws};
-use stentor_proto::{reason::Reason, v1};
+use stentor_proto::{
+    backoff::{Backoff, Draws},
+    reason::Reason,
+    v1,
+};
 use stentor_transport::{
     Host,
     exchange::{Connection, Request, Response},

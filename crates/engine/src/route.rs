@@ -6,7 +6,7 @@
 
 use std::collections::VecDeque;
 
-use stentor_proto::{Bytes, ids::BrokerId};
+use stentor_proto::{Bytes, backoff::Backoff, ids::BrokerId};
 
 use crate::limits::{ANSWER_WITHIN_MS, ROUND_TRIP_ALLOWANCE_MS};
 
@@ -250,8 +250,10 @@ impl<T> Pipe<T> {
     }
 }
 
-/// The pauses before another replica is asked, in ms: the shortest, the longest while there may be an election, and the longest.
-const PAUSE_MS: (u64, u64, u64) = (10, 80, 500);
+/// The pauses before another replica is asked.
+const PAUSE: Backoff = Backoff { first_ms: 10, max_ms: 500 };
+/// The same while there may be an election.
+const ELECTION_PAUSE: Backoff = Backoff { max_ms: 80, ..PAUSE };
 /// After so many failures it is no election: a few seconds.
 const ELECTION: u32 = 50;
 
@@ -305,7 +307,7 @@ impl Route {
         }
         if leader == Some(from) && self.claims < PATIENCE {
             self.claims += 1;
-            return Some(PAUSE_MS.0 << (self.claims - 1));
+            return Some(PAUSE.ceiling_ms(self.claims - 1));
         }
         let leader = leader.filter(|leader| *leader != from);
         (self.target, self.claims) = (leader.or_else(|| self.after(from)), 0);
@@ -347,8 +349,8 @@ impl Route {
         if redirected && failures == 0 {
             return 0;
         }
-        let longest = if failures < ELECTION { PAUSE_MS.1 } else { PAUSE_MS.2 };
-        (PAUSE_MS.0 << failures.min(10)).min(longest)
+        let backoff = if failures < ELECTION { ELECTION_PAUSE } else { PAUSE };
+        backoff.ceiling_ms(failures)
     }
 }
 

@@ -1,13 +1,8 @@
-//! Decides which worker consumes which shard, and how long a consumer waits after a failure.
+//! Decides which worker consumes which shard.
 
 use stentor_proto::ids::{ShardId, Slot};
 
 use crate::{gossip::Node, health::cut_off::is_cut_off};
-
-/// The first wait after a failure, in ms.
-const FIRST_WAIT_MS: u64 = 250;
-/// The longest wait, in ms. A run that lasts this long counts as a success.
-const LONGEST_WAIT_MS: u64 = 30_000;
 
 /// The names of the nodes that are up, are not cut off, and run consumers of this kind. Those of the standby region count
 /// only while there is no other.
@@ -23,24 +18,6 @@ pub fn members<'a>(nodes: &'a [Node], kind: &str) -> Vec<&'a str> {
 pub fn owner<'a>(members: &[&'a str], shard: ShardId) -> Option<&'a str> {
     let shard = shard.0.to_string();
     members.iter().copied().max_by_key(|member| (Slot::of(&shard, member), *member))
-}
-
-/// Exponential back-off between the runs of a consumer.
-#[derive(Debug, Default)]
-pub struct Backoff {
-    failures: u32,
-}
-
-impl Backoff {
-    /// A run has ended after `ran_ms`. Returns the wait in ms, of which `random` takes up to a half off.
-    pub fn wait_ms(&mut self, ran_ms: u64, random: u64) -> u64 {
-        if ran_ms >= LONGEST_WAIT_MS {
-            self.failures = 0;
-        }
-        let wait_ms = (FIRST_WAIT_MS << self.failures.min(16)).min(LONGEST_WAIT_MS);
-        self.failures = self.failures.saturating_add(1);
-        wait_ms - random % (wait_ms / 2)
-    }
 }
 
 #[cfg(test)]
@@ -77,14 +54,5 @@ mod tests {
         standby.card.standby = true;
         assert_eq!(members(&[nodes[0].clone(), standby.clone()], "push"), ["a"]);
         assert_eq!(members(&[nodes[1].clone(), standby], "push"), ["d"]);
-    }
-
-    #[test]
-    fn waits_double_up_to_the_limit_and_start_again_after_a_long_run() {
-        let mut backoff = Backoff::default();
-        let waits: Vec<u64> = (0..100).map(|_| backoff.wait_ms(10, 0)).collect();
-        assert_eq!((&waits[..3], waits[99]), (&[250, 500, 1_000][..], LONGEST_WAIT_MS));
-        assert!(backoff.wait_ms(10, u64::MAX) > LONGEST_WAIT_MS / 2);
-        assert_eq!(backoff.wait_ms(LONGEST_WAIT_MS, 0), FIRST_WAIT_MS);
     }
 }

@@ -18,6 +18,7 @@ use prometheus_client::metrics::counter::Counter;
 use stentor_api::{Cluster, Handlers};
 use stentor_engine::feed::split::is_own;
 use stentor_proto::{
+    backoff::Backoff,
     ids::{AppId, ShardId},
     internal::{FeedBatch, FeedConsumerRow, FeedItem, FeedNote, FeedRead, Integrations},
     reason::Reason,
@@ -31,8 +32,8 @@ pub use progress::Progress;
 const READ_BYTES: u32 = 512 * 1024;
 /// The shortest time between two reads at the head, so that a busy shard is read in batches.
 const LINGER: Duration = Duration::from_millis(25);
-/// The first and the longest wait before a read is repeated.
-const RETRY: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(2));
+/// Before a read is repeated.
+const RETRY: Backoff = Backoff { first_ms: 50, max_ms: 2_000 };
 /// Notes per request.
 const NOTES_PAGE: u32 = 1_000;
 
@@ -360,12 +361,12 @@ pub async fn retried<T, F>(request: impl Fn() -> F) -> Result<T, Refusal>
 where
     F: Future<Output = Result<T, Refusal>>,
 {
-    let mut wait = RETRY.0;
+    let mut attempt = 0;
     loop {
         match Box::pin(request()).await {
-            Err(refusal) if refusal.retryable => sleep(wait).await,
+            Err(refusal) if refusal.retryable => sleep(RETRY.ceiling(attempt)).await,
             answer => return answer,
         }
-        wait = (wait * 2).min(RETRY.1);
+        attempt = attempt.saturating_add(1);
     }
 }

@@ -3,18 +3,12 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
-use stentor_proto::internal::KafkaCheckpoint;
+use stentor_proto::{backoff::Backoff, internal::KafkaCheckpoint};
 
-/// The first and the longest wait after a failure.
-const RETRY_MS: (u64, u64) = (250, 5_000);
+/// After a failure.
+pub(super) const RETRY: Backoff = Backoff { first_ms: 250, max_ms: 5_000 };
 /// So many cursors fit into one note.
 const MAX_SAVED: usize = 50;
-
-/// The wait after a failure that follows `failures` others.
-pub(super) fn backoff_ms(failures: u32, random: u64) -> u64 {
-    let half = (RETRY_MS.0 << failures.min(8)).min(RETRY_MS.1) / 2;
-    half + random % half
-}
 
 /// A partition with unacknowledged entries.
 #[derive(Default)]
@@ -163,7 +157,7 @@ impl Cursors {
     pub(super) fn fail(&mut self, partition: u32, acknowledged: u64, conversations: u32, now_ms: u64, random: u64) {
         let Some(cursor) = self.lagging.get_mut(&partition) else { return };
         (cursor.position, cursor.writing_to) = (cursor.position.max(acknowledged), None);
-        cursor.due_ms = now_ms + backoff_ms(cursor.failures, random);
+        cursor.due_ms = now_ms + RETRY.equal_jitter_ms(cursor.failures, random);
         (cursor.failures, cursor.failing_conversations) = (cursor.failures.saturating_add(1), conversations);
         self.remove_caught_up();
     }

@@ -23,7 +23,7 @@ use tokio::{
 
 use crate::{
     Kafka,
-    cursors::{Cursors, backoff_ms},
+    cursors::{Cursors, RETRY},
     producer::{Producer, Write},
     records::{self, Item},
 };
@@ -190,7 +190,7 @@ impl Shard {
         self.note_failure(error);
         self.unassigned_conversations = conversations;
         self.save();
-        let wait_ms = backoff_ms(self.lookup_failures, self.feed.cluster().host().random::<u64>());
+        let wait_ms = RETRY.equal_jitter_ms(self.lookup_failures, self.feed.cluster().host().random::<u64>());
         self.lookup_failures = self.lookup_failures.saturating_add(1);
         sleep(Duration::from_millis(wait_ms)).await;
     }

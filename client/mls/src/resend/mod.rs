@@ -20,7 +20,7 @@ use std::collections::BTreeSet;
 
 use futures_util::lock::Mutex as AsyncMutex;
 use parking_lot::Mutex;
-use stentor_proto::{method::encryption, reason::Reason, v1};
+use stentor_proto::{backoff::Backoff, method::encryption, reason::Reason, v1};
 
 use self::due::{Marks, Work};
 use crate::{
@@ -41,9 +41,8 @@ const TURN_MS: u64 = 5_000;
 /// Notices come with a frame, but not on every connection. So the device also asks, four times as rarely each time.
 const FIRST_POLL_MS: u64 = 4_000;
 const LAST_POLL_MS: u64 = 15 * 60 * 1_000;
-/// The pause after a conversation has failed. It doubles with each further failure.
-const FIRST_RETRY_MS: u64 = 5_000;
-const LAST_RETRY_MS: u64 = 80_000;
+/// The pause after a conversation has failed.
+const RETRY: Backoff = Backoff { first_ms: 5_000, max_ms: 80_000 };
 
 #[derive(Default)]
 pub(crate) struct Resends {
@@ -59,8 +58,8 @@ struct Schedule {
     poll_ms: u64,
     /// The time from that poll to the next.
     interval_ms: u64,
-    /// The latest pause after a failure; 0 after a success.
-    retry_ms: u64,
+    /// Since the last success.
+    failures: u32,
 }
 
 impl Resends {
@@ -115,13 +114,14 @@ impl Device {
         let (now_ms, mut schedule) = (self.context.host.now_ms(), self.resends.schedule.lock());
         match result {
             Ok(Progress::Done) => {
-                schedule.retry_ms = 0;
+                schedule.failures = 0;
                 Ok(schedule.poll_ms)
             }
             Ok(Progress::Unfinished) => Ok(now_ms),
             Err(Error::Refused(_)) => {
-                schedule.retry_ms = (2 * schedule.retry_ms).clamp(FIRST_RETRY_MS, LAST_RETRY_MS);
-                Ok(now_ms.saturating_add(schedule.retry_ms))
+                let wait_ms = RETRY.ceiling_ms(schedule.failures);
+                schedule.failures = schedule.failures.saturating_add(1);
+                Ok(now_ms.saturating_add(wait_ms))
             }
             Err(error) => Err(error),
         }

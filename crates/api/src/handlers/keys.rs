@@ -15,6 +15,7 @@ use stentor_engine::{
 };
 use stentor_proto::{
     Bytes, Message,
+    backoff::Backoff,
     encryption::recovery_statement,
     ids::{AppId, DeviceId, UserId},
     internal::{
@@ -52,7 +53,7 @@ const MAX_LISTED: usize = 4_000;
 const LOOKUPS_AT_ONCE: usize = 64;
 /// How long `ListGroupKeys` waits for the lists of new participants, and its longest pause between two looks.
 const LISTING_TIMEOUT: Duration = Duration::from_secs(5);
-const LISTING_PAUSE: Duration = Duration::from_millis(100);
+const LISTING_POLL: Backoff = Backoff { first_ms: 2, max_ms: 100 };
 
 impl Handlers {
     /// Whether the app has ever set its encryption policy. Other apps store no keys.
@@ -151,15 +152,15 @@ impl Handlers {
         let KeyHolders { changes, head, mut unlisted_seq, users } = self.key_holders(claims, &conversation).await?;
         // A change of keys reaches only the conversations in its user's list. Keys that were read before the list has this
         // one could change unnoticed.
-        let (deadline, mut pause) = (Instant::now() + LISTING_TIMEOUT, Duration::from_millis(2));
+        let (deadline, mut polls) = (Instant::now() + LISTING_TIMEOUT, 0);
         while (1..=head).contains(&unlisted_seq) {
             if Instant::now() >= deadline {
                 return Err(
                     Reason::Unavailable.with("the shard of a new participant has not recorded the addition yet")
                 );
             }
-            sleep(pause).await;
-            pause = (pause * 2).min(LISTING_PAUSE);
+            sleep(LISTING_POLL.ceiling(polls)).await;
+            polls += 1;
             unlisted_seq = self.key_holders(claims, &conversation).await?.unlisted_seq;
         }
         let mut users = self.key_rows(claims, KeyRowsRequest { users, ..KeyRowsRequest::default() }).await?.keys;

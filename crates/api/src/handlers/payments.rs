@@ -13,6 +13,7 @@ use stentor_engine::{
     rules::{LEVEL_5, LEVEL_6},
 };
 use stentor_proto::{
+    backoff::Backoff,
     ids::AppId,
     internal::{
         BeginPayment, BotCheck, BotUpdateRow, ConfirmPayment, FindPaymentRequest, SettlePayment, change_payment::Step,
@@ -36,7 +37,7 @@ use crate::card::{Card, Invoice};
 
 /// How long a checkout waits for its seller.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(10);
-const MAX_POLL_INTERVAL: Duration = Duration::from_millis(250);
+const CONFIRM_POLL: Backoff = Backoff { first_ms: 10, max_ms: 250 };
 /// How long the provider accepts a checkout token.
 const CHECKOUT_LIFETIME_S: u64 = 15 * 60;
 /// The number in a payment's id has at most 15 digits.
@@ -184,10 +185,10 @@ impl Handlers {
             ..BotUpdateRow::default()
         };
         self.queue_update(&claims.app, bot, update, client_id).await?;
-        let (deadline, mut interval) = (Instant::now() + CONFIRM_TIMEOUT, Duration::from_millis(10));
+        let (deadline, mut polls) = (Instant::now() + CONFIRM_TIMEOUT, 0);
         while payment.status() == PaymentStatus::Unconfirmed && Instant::now() < deadline {
-            sleep(interval).await;
-            interval = (interval * 2).min(MAX_POLL_INTERVAL);
+            sleep(CONFIRM_POLL.ceiling(polls)).await;
+            polls += 1;
             payment = self.find_payment(claims, conversation, &payment.id).await?;
         }
         Ok(payment)

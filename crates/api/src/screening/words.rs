@@ -230,7 +230,7 @@ fn random_tokens(text: &str) -> Vec<Range<usize>> {
 
 #[cfg(test)]
 mod tests {
-    use stentor_engine::session::client::Draws;
+    use stentor_proto::backoff::Draws;
 
     use super::*;
 

@@ -12,16 +12,14 @@ mod tests;
 use std::collections::BTreeMap;
 
 use stentor_proto::{
+    backoff::Backoff,
     internal::StoredBot,
     v1::{BotScope, BotUpdate, BotUpdateKind, SetBotWebhookRequest},
 };
 
 use self::retries::Retries;
 pub use self::runs::{MAX_CONNECTIONS, Run};
-use crate::{
-    webhook::{Cause, Failure, MAX_RETRY_AFTER_MS},
-    workers::Backoff,
-};
+use crate::webhook::{Cause, Failure, MAX_RETRY_AFTER_MS};
 
 /// No request begins later than this in its round, in ms. It bounds stale content, and what a crash repeats.
 pub const ROUND_MS: u64 = 100;
@@ -31,6 +29,8 @@ const MAX_ROUND: u32 = 100;
 const REPORT_AGAIN_MS: u64 = 60_000;
 /// The longest wait before a retry without `Retry-After`, in ms.
 const MAX_WAIT_MS: u64 = 10_000;
+/// Its waits are cut to [`MAX_WAIT_MS`] after the jitter, so that those of a lasting outage are all that long.
+const RETRY: Backoff = Backoff { first_ms: 250, max_ms: 30_000 };
 /// Other conversations wait this long for an update that fails, in ms.
 const GRACE_MS: u64 = 1_000;
 
@@ -87,7 +87,8 @@ pub struct Delivery {
     handled: [u32; 2],
     unconfirmed: BTreeMap<u64, u64>,
     failing_since_ms: Option<u64>,
-    backoff: Backoff,
+    /// Waits of all conversations since the last success.
+    waits: u32,
     /// The stored error and its time; `None` while an earlier holder may have stored any.
     reported: Option<(String, u64)>,
 }
@@ -146,7 +147,7 @@ impl Delivery {
         self.finish(update.number);
         *self.handled() += 1;
         self.failing_since_ms = None;
-        self.backoff = Backoff::default();
+        self.waits = 0;
     }
 
     /// An attempt has failed, which ends the round. Returns whether all conversations must wait, as they do without `may_hold`.
@@ -205,12 +206,14 @@ impl Delivery {
     /// Makes all retries due, and the next wait the shortest.
     pub fn wake(&mut self) {
         self.retries.wake();
-        self.backoff = Backoff::default();
+        self.waits = 0;
     }
 
     /// An attempt has failed. Returns the wait in ms.
     pub fn wait_ms(&mut self, retry_after_ms: u64, random: u64) -> u64 {
-        self.backoff.wait_ms(0, random).min(MAX_WAIT_MS).max(retry_after_ms.min(MAX_RETRY_AFTER_MS))
+        let wait_ms = RETRY.equal_jitter_ms(self.waits, random).min(MAX_WAIT_MS);
+        self.waits = self.waits.saturating_add(1);
+        wait_ms.max(retry_after_ms.min(MAX_RETRY_AFTER_MS))
     }
 
     /// Whether an attempt's error must be stored. It is empty after a success.

@@ -3,11 +3,13 @@
 use std::{net::SocketAddr, ops::Range};
 
 use bytes::Bytes;
-use stentor_proto::ids::{SLOTS, Slot};
+use stentor_proto::{
+    backoff::Draws,
+    ids::{SLOTS, Slot},
+};
 use twox_hash::XxHash3_64;
 
 use super::ip_bytes;
-use crate::session::client::Draws;
 
 const BUCKETS: u16 = 4_096;
 /// A bucket is a run of slots, so the users of a shard are a run of buckets.

@@ -3,10 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use stentor_proto::internal::NodeCard;
+use stentor_proto::{backoff::Draws, internal::NodeCard};
 
 use super::Gossip;
-use crate::session::client::Draws;
 
 impl Gossip {
     /// Gateways that devices reach by an address of their own, the best first, at most `most`. Those of the zone come first, then

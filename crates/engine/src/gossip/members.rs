@@ -9,9 +9,9 @@ use foca::{
 };
 use rand_core::TryRng;
 use serde::{Deserialize, Serialize};
+use stentor_proto::backoff::Draws;
 
 use super::{AROUND_BYTES, DATAGRAM_BYTES};
-use crate::session::client::Draws;
 
 /// A node that was given up by mistake comes back under a higher number. The step is longer than clocks go back, since the first
 /// number of a process is a time: the successor of one whose clock was ahead gets past it.

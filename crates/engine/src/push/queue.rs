@@ -3,6 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use stentor_proto::backoff::Backoff;
+
 /// Waiting notifications of one lane, and of all lanes together.
 const LANE_ITEMS: usize = 30_000;
 const ITEMS: usize = 100_000;
@@ -16,9 +18,8 @@ const BROWSERS: [&str; 3] =
 const WINDOW: (usize, usize) = (4, 128);
 /// A lane pauses after failures for this many users in a row. One user's failures say nothing about the service.
 const FAILURES_TO_PAUSE: u32 = 3;
-const FIRST_BACKOFF_MS: u64 = 1_000;
-/// The longest wait during an outage, so that its end is noticed soon.
-const MAX_BACKOFF_MS: u64 = 4_000;
+/// The waits during an outage are short, so that its end is noticed soon.
+const BACKOFF: Backoff = Backoff { first_ms: 1_000, max_ms: 4_000 };
 /// The longest waits that `Retry-After` causes, for a lane and for a notification.
 const MAX_PAUSE_MS: u64 = 60_000;
 const MAX_RETRY_MS: u64 = 900_000;
@@ -159,13 +160,9 @@ impl<T> Lane<T> {
         }
         (self.last_failed, self.failures) = (user, self.failures.saturating_add(1));
         if let Some(pauses) = self.failures.checked_sub(FAILURES_TO_PAUSE) {
-            self.paused_until_ms = now_ms + backoff_ms(pauses).max(retry_after_ms).min(MAX_PAUSE_MS);
+            self.paused_until_ms = now_ms + BACKOFF.ceiling_ms(pauses).max(retry_after_ms).min(MAX_PAUSE_MS);
         }
     }
-}
-
-fn backoff_ms(earlier: u32) -> u64 {
-    (FIRST_BACKOFF_MS << earlier.min(20)).min(MAX_BACKOFF_MS)
 }
 
 /// How an attempt has ended.
@@ -289,7 +286,7 @@ impl<T> Queue<T> {
             return Some(item);
         }
         ticket.strikes += u32::from(std::mem::replace(&mut ticket.answers, lane.answers) != lane.answers);
-        let wait_ms = backoff_ms(2 * ticket.attempts) << ticket.strikes.saturating_sub(STRIKES).min(20);
+        let wait_ms = BACKOFF.ceiling_ms(2 * ticket.attempts) << ticket.strikes.saturating_sub(STRIKES).min(20);
         let wait_ms = wait_ms.max(retry_after_ms).min(MAX_RETRY_MS);
         ticket.attempts += 1;
         lane.insert(Entry { ticket, item, due_ms: now_ms + wait_ms + jitter % (wait_ms / 4) });

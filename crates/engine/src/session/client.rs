@@ -6,7 +6,6 @@
 //! repeat: [`DeviceSession::handle`] for each frame, [`DeviceSession::tick`], [`DeviceSession::write_frames`] until it
 //! writes nothing, [`DeviceSession::poll`] until it is empty, and wait until [`DeviceSession::deadline`].
 
-mod backoff;
 mod credit;
 mod cursors;
 mod outbox;
@@ -24,21 +23,21 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use foldhash::fast::FixedState;
 use hashbrown::HashMap;
 use stentor_proto::{
+    backoff::{Backoff, Draws},
     frame::ClientFrame,
     ids::{ConversationId, SendNo, Seq},
     reason::Reason,
     v1::{self, request::Call},
 };
 
+use self::{cursors::Cursors, outbox::Outbox, presence::Presence, stream::Stream};
 pub use self::{
-    backoff::{Backoff, Draws},
     outbox::SendAnswer,
     output::{Full, Output, Violation},
     retry_budget::{RetryBudget, retry_after_ms},
     stream::{BadStream, Start, Step},
     vigil::Vigil,
 };
-use self::{cursors::Cursors, outbox::Outbox, presence::Presence, stream::Stream};
 use crate::limits;
 
 /// What [`DeviceSession::shorten_timeouts`] uses for `ping_busy_ms` and `silent_ms`.

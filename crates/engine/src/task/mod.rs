@@ -6,10 +6,11 @@ mod window;
 
 pub use window::Window;
 
+use stentor_proto::backoff::Backoff;
+
 use crate::{
     key::{Kind, META_AREA, Parts, RowKey, prefix_end},
     rows::Row,
-    session::client::Backoff,
 };
 
 /// What a task does. Each kind has a handler in `broker/src/tasks`.

@@ -3,10 +3,10 @@
 use std::{collections::BTreeSet, ops::Bound};
 
 use proptest::prelude::*;
-use stentor_proto::internal::BlockedRow;
+use stentor_proto::{backoff::Draws, internal::BlockedRow};
 
 use super::*;
-use crate::{key::Entity, session::client::Draws};
+use crate::key::Entity;
 
 const BACKOFF: Backoff = Backoff { first_ms: 100, max_ms: 2_000 };
 

@@ -6,8 +6,9 @@ use std::{
     ops::Bound,
 };
 
+use stentor_proto::backoff::{Backoff, Draws};
+
 use super::Task;
-use crate::session::client::{Backoff, Draws};
 
 /// A task keeps its slot in a full window for this many attempts, so that a passing failure does not send it to the end
 /// of the backlog.

@@ -6,11 +6,9 @@
 use std::{fs, ops::Range};
 
 use bytes::Bytes;
-use stentor_engine::{
-    gossip::{Counts, Device, Gossip},
-    session::client::Draws,
-};
+use stentor_engine::gossip::{Counts, Device, Gossip};
 use stentor_proto::{
+    backoff::Draws,
     internal::NodeCard,
     v1::PresenceState::{self, Away, Offline, Online},
 };

@@ -3,11 +3,9 @@
 
 use std::{collections::BTreeSet, ops::Range};
 
-use stentor_engine::{
-    gossip::{Device, user_key},
-    session::client::Draws,
-};
+use stentor_engine::gossip::{Device, user_key};
 use stentor_proto::{
+    backoff::Draws,
     ids::SLOTS,
     internal::{NodeCard, UserStatus},
     v1::PresenceState::{self, Away, Busy, Offline, Online},

@@ -6,12 +6,10 @@ use std::{
 };
 
 use bytes::Bytes;
-use stentor_engine::{
-    gossip::{Gossip, user_key},
-    session::client::Draws,
-};
+use stentor_engine::gossip::{Gossip, user_key};
 use stentor_proto::{
     Message,
+    backoff::Draws,
     internal::{Datagram, datagram},
 };
 

@@ -3,8 +3,9 @@
 use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
 use futures_util::FutureExt;
-use stentor_engine::{health::NEWS, workers::Backoff};
+use stentor_engine::health::NEWS;
 use stentor_proto::{
+    backoff::Backoff,
     ids::{AppId, ShardId},
     internal::FeedRead,
     reason::Reason,
@@ -21,6 +22,8 @@ use crate::{
     consumer::{Lease, retried, was_split},
 };
 
+/// Between the runs of a consumer. A run that lasts as long as the longest wait counts as a success.
+const RETRY: Backoff = Backoff { first_ms: 250, max_ms: 30_000 };
 /// The time for the last save of a consumer that stops.
 const LAST_SAVE: Duration = Duration::from_secs(2);
 /// A consumer stops after this many save intervals without work.
@@ -86,22 +89,24 @@ struct Consuming<'a> {
 
 impl Consuming<'_> {
     async fn run(self, stop: &mut Receiver<()>) -> Option<u64> {
-        let mut backoff = Backoff::default();
+        let mut failures = 0_u32;
         loop {
             let began = Instant::now();
             let ended = self.once(stop).await?;
             if let Ok(Some(idle_head)) = ended {
                 return Some(idle_head);
             }
-            let mut ran_ms = began.elapsed().as_millis() as u64;
+            let ran_ms = began.elapsed().as_millis() as u64;
+            // A new leader knows no leases. Only holders that keep taking them from each other must slow down.
+            let is_taken = ended.as_ref().is_err_and(|refusal| refusal.reason == Reason::FeedTaken.code());
+            if ran_ms >= RETRY.max_ms || is_taken && ran_ms >= 1_000 {
+                failures = 0;
+            }
             if let Err(refusal) = &ended {
                 self.report(refusal);
-                // A new leader knows no leases. Only holders that keep taking them from each other must slow down.
-                if refusal.reason == Reason::FeedTaken.code() && ran_ms >= 1_000 {
-                    ran_ms = u64::MAX;
-                }
             }
-            let wait_ms = backoff.wait_ms(ran_ms, self.shared.cluster.host().random::<u64>());
+            let wait_ms = RETRY.equal_jitter_ms(failures, self.shared.cluster.host().random());
+            failures = failures.saturating_add(1);
             until(stop, sleep(Duration::from_millis(wait_ms))).await?;
         }
     }
@@ -214,12 +219,12 @@ impl Consuming<'_> {
 }
 
 async fn open_or_close(shared: &Shared, shard: ShardId, job: &Job, closes: bool) {
-    let (app, consumer, mut backoff) = (job.app.as_str(), job.name.as_str(), Backoff::default());
+    let (app, consumer) = (job.app.as_str(), job.name.as_str());
     if closes {
         // A new consumer is opened before the settings name it. When they do, this job is stopped.
         sleep(shared.config.close_step()).await;
     }
-    loop {
+    for failures in 0.. {
         let changed = match closes {
             true => shared.handlers.close_consumer_in(&job.app, shard, consumer).await,
             false => shared.handlers.open_consumer_in(&job.app, shard, consumer).await,
@@ -231,7 +236,7 @@ async fn open_or_close(shared: &Shared, shard: ShardId, job: &Job, closes: bool)
         } else {
             tracing::debug!(app, consumer, shard, reason, "cannot open or close a consumer");
         }
-        sleep(Duration::from_millis(backoff.wait_ms(0, shared.cluster.host().random::<u64>()))).await;
+        sleep(Duration::from_millis(RETRY.equal_jitter_ms(failures, shared.cluster.host().random()))).await;
     }
     if closes {
         tracing::info!(target: NEWS, event = "consumer_closed", app, consumer, shard = shard.0, "no setting names it");

@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 
-use stentor_proto::ids::AppId;
+use stentor_proto::{backoff::Backoff, ids::AppId};
 
 use super::{
     Inner, Queue, Shared,
@@ -25,8 +25,7 @@ const GATHER: Duration = Duration::from_millis(20);
 const STATE_DELAY: Duration = Duration::from_secs(10);
 const MERGE_POLL: Duration = Duration::from_millis(20);
 const WRITER_IDLE: Duration = Duration::from_secs(60);
-const FIRST_RETRY: Duration = Duration::from_millis(100);
-const LAST_RETRY: Duration = Duration::from_secs(10);
+const RETRY: Backoff = Backoff { first_ms: 100, max_ms: 10_000 };
 /// Bounds the arithmetic with instants.
 const LONGEST: Duration = Duration::from_secs(365 * 24 * 3600);
 
@@ -42,8 +41,8 @@ pub(super) struct Writer {
     planner: Planner,
     last_commit: Option<Instant>,
     last_use: Instant,
-    commits: Backoff,
-    merges: Backoff,
+    commits: Retries,
+    merges: Retries,
     lock: File,
 }
 
@@ -56,14 +55,14 @@ impl Drop for Writer {
 }
 
 #[derive(Default)]
-struct Backoff {
+struct Retries {
     failures: u32,
     until: Option<Instant>,
 }
 
-impl Backoff {
+impl Retries {
     fn fail(&mut self) {
-        self.until = Some(Instant::now() + (FIRST_RETRY * (1_u32 << self.failures.min(10))).min(LAST_RETRY));
+        self.until = Some(Instant::now() + RETRY.ceiling(self.failures));
         self.failures = self.failures.saturating_add(1);
     }
 
@@ -116,8 +115,8 @@ impl Writer {
             planner: Planner::default(),
             last_commit: None,
             last_use: Instant::now(),
-            commits: Backoff::default(),
-            merges: Backoff::default(),
+            commits: Retries::default(),
+            merges: Retries::default(),
             lock,
         };
         if writer.is_created {
@@ -217,7 +216,7 @@ impl Writer {
                 self.commits.fail();
                 self.shared.inner.lock().failure = Some(format!("{}: {error}", self.path.display()));
             }
-            None => (self.epoch, self.commits, self.merges) = (epoch, Backoff::default(), Backoff::default()),
+            None => (self.epoch, self.commits, self.merges) = (epoch, Retries::default(), Retries::default()),
         }
         self.publish(|inner| (inner.emptied, inner.failure) = (epoch, None));
     }
@@ -247,7 +246,7 @@ impl Writer {
         (self.last_commit, self.last_use) = (Some(Instant::now()), Instant::now());
         match self.attempt(|store| store.commit(&queue.changes, states)) {
             Ok(()) => {
-                self.commits = Backoff::default();
+                self.commits = Retries::default();
                 self.plan_purge(&queue.changes, queue.since.unwrap_or(self.last_use));
                 self.publish(|inner| (inner.committed, inner.failure) = (writes, None));
             }
@@ -309,7 +308,7 @@ impl Writer {
         });
         self.planner = planner;
         match result {
-            Ok(()) if has_ended => self.merges = Backoff::default(),
+            Ok(()) if has_ended => self.merges = Retries::default(),
             Ok(()) => return self.store.as_ref().is_some_and(Store::is_merging),
             Err(IndexError::Damaged(why)) => self.shared.damage(self.epoch, why),
             Err(error) => {

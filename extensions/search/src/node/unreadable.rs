@@ -130,7 +130,7 @@ mod tests {
     use std::{cell::Cell, future::ready};
 
     use futures_util::FutureExt;
-    use stentor_engine::session::client::Draws;
+    use stentor_proto::backoff::Draws;
 
     use super::*;
     use crate::{Visible, tests::room};

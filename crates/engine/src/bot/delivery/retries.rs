@@ -8,11 +8,8 @@ use std::{
 
 use stentor_proto::v1::BotUpdate;
 
-use super::MAX_WAIT_MS;
-use crate::{
-    webhook::{Cause, Health, REFUSED},
-    workers::Backoff,
-};
+use super::{MAX_WAIT_MS, RETRY};
+use crate::webhook::{Cause, Health, REFUSED};
 
 /// The pause of all retries after one has failed, in ms. It spares a receiver that is down.
 const PAUSE_MS: u64 = 100;
@@ -39,7 +36,7 @@ struct Queue {
     /// The last probe among the refused updates.
     probed: usize,
     due_ms: u64,
-    backoff: Backoff,
+    waits: u32,
 }
 
 impl Queue {
@@ -174,7 +171,8 @@ impl Retries {
             queue.at = queue.probed;
             return;
         }
-        let wait_ms = queue.backoff.wait_ms(0, 0).min(MAX_WAIT_MS);
+        let wait_ms = RETRY.ceiling_ms(queue.waits).min(MAX_WAIT_MS);
+        queue.waits = queue.waits.saturating_add(1);
         (queue.at, queue.due_ms) = (0, now_ms + if trend.is_gt() { wait_ms.max(hang_wait_ms) } else { wait_ms });
         if is_retry {
             self.paused_until_ms = now_ms + PAUSE_MS;
@@ -185,7 +183,7 @@ impl Retries {
     fn overtake(&mut self, conversation: &str, count: usize) {
         let Some(queue) = self.queues.get_mut(conversation) else { return };
         self.overtaken.extend(queue.updates.drain(..count).map(|it| it.number));
-        (queue.at, queue.backoff) = (0, Backoff::default());
+        (queue.at, queue.waits) = (0, 0);
         if queue.updates.is_empty() {
             self.queues.remove(conversation);
         }

@@ -131,8 +131,9 @@ impl Quotas {
 
 #[cfg(test)]
 mod tests {
+    use stentor_proto::backoff::Draws;
+
     use super::*;
-    use crate::session::client::Draws;
 
     const QUOTAS: Quotas = Quotas { app_bytes: 1_000, user_bytes: 400 };
 

@@ -8,12 +8,13 @@
 use std::collections::VecDeque;
 
 use stentor_proto::{
+    backoff::{Backoff, Draws},
     ids::{SendNo, Seq, StampMs},
     reason::Reason,
     v1,
 };
 
-use super::{Backoff, Draws, RetryBudget};
+use super::RetryBudget;
 use crate::limits;
 
 /// The send window after `OVERLOADED`. Each refusal retransmits a whole window, so it grows by only one send for

@@ -1,9 +1,7 @@
 //! Limits a client's retries while the server is overloaded (docs/sdks/api.md, "Retry budget"). The budget only delays: a
 //! retry that it denies asks again later. The SDKs for TypeScript, Go and Python have the same rules.
 
-use stentor_proto::{reason::Reason, v1::Refusal};
-
-use super::Draws;
+use stentor_proto::{backoff::Draws, reason::Reason, v1::Refusal};
 
 /// The credit that a retry takes. Each millisecond adds 1, so that a client without new calls still probes the server.
 const RETRY_COST: u64 = 1_000;

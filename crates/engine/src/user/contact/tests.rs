@@ -1,6 +1,6 @@
 //! Runs the contact protocol of a few users over a network that repeats, loses and reorders deliveries.
 
-use stentor_proto::internal::SocialRow;
+use stentor_proto::{backoff::Draws, internal::SocialRow};
 
 use super::*;
 use crate::{
@@ -8,7 +8,6 @@ use crate::{
     key::Parts,
     rows::{MemoryRows, Row},
     samples::{app, user},
-    session::client::Draws,
 };
 
 use ContactState::{Contact, Incoming, Outgoing, Unspecified};

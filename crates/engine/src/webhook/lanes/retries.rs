@@ -5,7 +5,7 @@
 //! A refused probe joins the job. An accepted one *overtakes* it, and it is then retried beside the backlog. Without a
 //! backlog, one of the job's own later events is the probe.
 
-use stentor_proto::{internal::WebhookBacklog, v1::FeedEntry};
+use stentor_proto::{backoff::Backoff, internal::WebhookBacklog, v1::FeedEntry};
 use twox_hash::XxHash3_64;
 
 use super::{DEFERRED_RANK, JobId, Lanes, RetryRules};
@@ -19,8 +19,7 @@ const MAX_DEFERRED_IN_SHARD: usize = 2_000;
 const MAX_DEFERRED: usize = 32;
 /// A dead letter is closed when it spans this many seqs.
 const DEAD_LETTER_SEQS: u64 = 1_000;
-/// The first and the longest wait before a retry, in ms.
-const BACKOFF_MS: (u64, u64) = (1_000, 900_000);
+const RETRY: Backoff = Backoff { first_ms: 1_000, max_ms: 900_000 };
 /// Probes after one refusal of the deferred job.
 const PROBES: u32 = 64;
 /// How often a failing receiver is tried in spite of the backoff, in ms. With the default timeout, a recovery shows within 30 s.
@@ -251,6 +250,5 @@ fn give_up(job: &mut Job, sent: &FeedEntry) -> Vec<WebhookBacklog> {
 
 /// Doubles with each attempt, up to an eighth of the retry period. Jitter takes off up to a half.
 pub(in crate::webhook) fn backoff_ms(attempts: u32, retry_for_ms: u64, jitter: u64) -> u64 {
-    let full = (BACKOFF_MS.0 << attempts.saturating_sub(1).min(20)).min(BACKOFF_MS.1).min(retry_for_ms / 8);
-    full - jitter % (full / 2 + 1)
+    Backoff { max_ms: RETRY.max_ms.min(retry_for_ms / 8), ..RETRY }.equal_jitter_ms(attempts.saturating_sub(1), jitter)
 }

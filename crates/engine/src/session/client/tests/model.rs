@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::BytesMut;
 use stentor_proto::{
     Bytes,
+    backoff::Draws,
     frame::{self, ClientFrame, ServerFrame},
     ids::{ConversationId, Seq, key_crc},
     reason::Reason,
@@ -13,7 +14,7 @@ use stentor_proto::{
     v1::{self, EventHeader, item, request::Call, response},
 };
 
-use super::super::{Config, DeviceSession, Draws, Output, SendAnswer, Start, Step, credit_cost};
+use super::super::{Config, DeviceSession, Output, SendAnswer, Start, Step, credit_cost};
 
 #[derive(Debug, Clone)]
 pub(super) enum Action {

@@ -7,13 +7,14 @@ mod gateway;
 use bytes::BytesMut;
 use stentor_proto::{
     Message,
+    backoff::Draws,
     frame::{self, ClientFrame},
     ids::{ConversationId, Seq},
     v1::{self, request::Call},
 };
 
 use self::gateway::{CONVERSATIONS, Gateway};
-use super::super::{Config, DeviceSession, Draws, Output, SendAnswer, Start, Step};
+use super::super::{Config, DeviceSession, Output, SendAnswer, Start, Step};
 
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../clients/recordings.txt");
 const SESSIONS: u64 = 11;

@@ -1,4 +1,7 @@
-//! Exponential back-off with full jitter. The seed is an argument, so that simulations are reproducible.
+//! Exponential backoff, for every delay that doubles. The caller counts the attempts and supplies the randomness, so that
+//! simulations are reproducible.
+
+use std::time::Duration;
 
 /// How long to wait before a retry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -10,11 +13,26 @@ pub struct Backoff {
 }
 
 impl Backoff {
-    /// A wait in ms for the `attempt`-th retry (from 0): anything from nothing to the ceiling, since waits that only
-    /// vary around a mean let a crowd of devices come back in waves.
+    /// The wait in ms before the `attempt`-th retry (from 0), without jitter.
+    pub fn ceiling_ms(&self, attempt: u32) -> u64 {
+        self.first_ms.saturating_mul(1 << attempt.min(20)).min(self.max_ms)
+    }
+
+    /// [`Self::ceiling_ms`] as a duration.
+    pub fn ceiling(&self, attempt: u32) -> Duration {
+        Duration::from_millis(self.ceiling_ms(attempt))
+    }
+
+    /// A wait in ms with full jitter: anything from nothing to the ceiling, since waits that only vary around a mean let
+    /// a crowd of devices come back in waves.
     pub fn wait_ms(&self, attempt: u32, draws: &mut Draws) -> u64 {
-        let ceiling = self.first_ms.saturating_mul(1 << attempt.min(20)).min(self.max_ms);
-        draws.below(ceiling.saturating_add(1))
+        draws.below(self.ceiling_ms(attempt).saturating_add(1))
+    }
+
+    /// A wait in ms with equal jitter: `random` takes up to a half off the ceiling. It is for a failing peer that needs a rest.
+    pub fn equal_jitter_ms(&self, attempt: u32, random: u64) -> u64 {
+        let ceiling = self.ceiling_ms(attempt);
+        ceiling - random % (ceiling / 2 + 1)
     }
 }
 
@@ -46,6 +64,17 @@ impl Draws {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_ceiling_doubles_up_to_the_limit_and_equal_jitter_leaves_half_of_it() {
+        let backoff = Backoff { first_ms: 250, max_ms: 30_000 };
+        assert_eq!(
+            [0, 1, 6, 7, u32::MAX].map(|attempt| backoff.ceiling_ms(attempt)),
+            [250, 500, 16_000, 30_000, 30_000]
+        );
+        assert_eq!([0, 1, 250, 251].map(|random| backoff.equal_jitter_ms(1, random)), [500, 499, 250, 500]);
+        assert_eq!(Backoff { max_ms: 0, ..backoff }.equal_jitter_ms(3, u64::MAX), 0);
+    }
 
     #[test]
     fn waits_grow_to_their_ceiling_and_spread_from_nothing() {
