@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// A broker's count of fsynced log batches.
-const FSYNCS: &str = "stentor_store_wal_syncs";
+const FSYNCS: &str = "stentor_store_fsync_seconds_count";
 const ALLOCATIONS: &str = "process_allocations_total";
 const ENTRIES: &str = "stentor_broker_bundles_total";
 

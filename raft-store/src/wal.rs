@@ -98,7 +98,6 @@ pub(crate) struct Queued {
 /// Figures of the thread.
 #[derive(Default)]
 pub(crate) struct WalStats {
-    pub(crate) syncs: AtomicU64,
     pub(crate) operations: AtomicU64,
     pub(crate) bytes: AtomicU64,
     pub(crate) writing: Operations,
@@ -305,7 +304,6 @@ impl WalThread {
         self.side
             .write(position)
             .map_err(|error| Failure { what: format!("writing the synced position failed: {error}") })?;
-        self.stats.syncs.fetch_add(1, Relaxed);
         self.stats.operations.fetch_add(queued.len() as u64, Relaxed);
         self.stats.bytes.fetch_add(queued.iter().map(|q| q.bytes() as u64).sum(), Relaxed);
         Ok(())

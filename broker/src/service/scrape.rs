@@ -64,18 +64,6 @@ fn store(stats: &Stats, out: &mut Figures<'_>) -> fmt::Result {
     ] {
         out.gauge(name, help, value)?;
     }
-    // Names of the first release, for one more: these count, and are no gauges.
-    for (name, instead, count) in [
-        ("stentor_store_wal_syncs", "stentor_store_fsync_seconds_count", stats.wal_syncs),
-        ("stentor_store_wal_operations", "stentor_store_log_operations_total", stats.wal_operations),
-        ("stentor_store_wal_bytes", "stentor_store_log_written_bytes_total", stats.wal_bytes),
-        ("stentor_store_applied_entries", "stentor_store_entries_applied_total", stats.entries_applied),
-        ("stentor_store_applied_commands", "stentor_store_commands_applied_total", stats.commands_applied),
-        ("stentor_store_row_loads", "stentor_store_loads_total", stats.loads),
-        ("stentor_store_checkpoints", "stentor_store_checkpoints_written_total", stats.checkpoints),
-    ] {
-        out.gauge(name, &format!("Deprecated: {instead}."), count)?;
-    }
     Ok(())
 }
 
@@ -150,15 +138,11 @@ mod tests {
     use crate::base::metrics::Metrics;
 
     #[test]
-    fn counts_have_their_new_names_beside_the_old_ones() {
+    fn only_counters_end_in_total() {
         let metrics = Metrics::default();
         metrics.ask(|out| store(&Stats { wal_operations: 3, undurable_log_bytes: 5, ..Stats::default() }, out));
         let text = metrics.text();
-        for line in [
-            "stentor_store_log_operations_total 3",
-            "stentor_store_wal_operations 3",
-            "stentor_store_undurable_log_bytes 5",
-        ] {
+        for line in ["stentor_store_log_operations_total 3", "stentor_store_undurable_log_bytes 5"] {
             assert!(text.lines().any(|found| found == line), "{line} in {text}");
         }
     }

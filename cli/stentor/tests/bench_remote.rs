@@ -128,9 +128,11 @@ impl Remote {
 
     /// Starts a run that does not end by itself, and waits until it sends.
     fn endless(&self, options: &str) -> Running {
-        let before = self.cluster.metric("broker-1", "stentor_store_wal_syncs ");
+        let before = self.cluster.metric("broker-1", "stentor_store_fsync_seconds_count ");
         let run = Running::start(self.command(&format!("send --conversations 4 --rate 100 --seconds 600{options}")));
-        wait_until("the run sends", || self.cluster.metric("broker-1", "stentor_store_wal_syncs ") > before + 60);
+        wait_until("the run sends", || {
+            self.cluster.metric("broker-1", "stentor_store_fsync_seconds_count ") > before + 60
+        });
         run
     }
 }

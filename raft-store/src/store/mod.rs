@@ -103,13 +103,11 @@ pub struct ShardPosition {
 /// Figures for metrics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Stats {
-    /// Batches that the WAL thread has fsynced.
-    pub wal_syncs: u64,
-    /// Operations in them.
+    /// Operations that the WAL thread has fsynced.
     pub wal_operations: u64,
     /// Bytes of entries that wait to be written and fsynced.
     pub wal_queue_bytes: u64,
-    /// Bytes of entries in them.
+    /// Bytes of the entries that are fsynced.
     pub wal_bytes: u64,
     /// Entries applied.
     pub entries_applied: u64,
@@ -337,7 +335,6 @@ impl Store {
     pub fn stats(&self) -> Stats {
         let cores = self.cores();
         Stats {
-            wal_syncs: self.wal.stats.syncs.load(Relaxed),
             wal_operations: self.wal.stats.operations.load(Relaxed),
             wal_bytes: self.wal.stats.bytes.load(Relaxed),
             wal_queue_bytes: self.wal.queue_bytes() as u64,
