@@ -9,7 +9,7 @@ use std::{
 
 use clap::{Subcommand, ValueEnum};
 use serde_json::json;
-use stentor_cli_core::{api::Api, args::ContextArgs, failure::Failure, output::Output};
+use stentor_cli_core::{api::Api, args::ContextArgs, failure::Failure, output::Output, text_file};
 use stentor_proto::{
     method::admin,
     v1::{
@@ -147,21 +147,15 @@ fn read_words(file: &Path) -> Result<Vec<String>, Failure> {
     words_of(&bytes).map_err(|problem| unreadable(&problem))
 }
 
-/// The lines of a file in UTF-8, or in UTF-16 with a byte order mark.
-fn words_of(bytes: &[u8]) -> Result<Vec<String>, &'static str> {
-    let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
-        let (pairs, odd) = rest.as_chunks();
-        String::from_utf16(&pairs.iter().copied().map(unit).collect::<Vec<_>>()).ok().filter(|_| odd.is_empty())
-    };
-    let text = match bytes {
-        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
-        _ => String::from_utf8(bytes.to_vec()).ok(),
-    };
-    let text = text.filter(|text| !text.contains('\0')).ok_or("the file is not text in UTF-8")?;
-    let lines = text.trim_start_matches('\u{feff}').split(['\r', '\n']).map(str::trim);
+/// The lines of a file.
+fn words_of(bytes: &[u8]) -> Result<Vec<String>, String> {
+    let text = text_file::read(bytes).map_err(|error| error.to_string())?;
+    if text.contains('\0') {
+        return Err("the file is not text in UTF-8".into());
+    }
+    let lines = text.split(['\r', '\n']).map(str::trim);
     let words: Vec<_> = lines.filter(|line| !line.is_empty()).map(str::to_owned).collect();
-    if words.is_empty() { Err("the file has no words") } else { Ok(words) }
+    if words.is_empty() { Err("the file has no words".into()) } else { Ok(words) }
 }
 
 /// Calls the verb, and prints the resulting hook.

@@ -9,7 +9,7 @@ use std::{
 
 use clap::{Args, Subcommand, ValueEnum};
 use serde_json::{Value, json};
-use stentor_cli_core::{args::ContextArgs, failure::Failure, output::Output};
+use stentor_cli_core::{args::ContextArgs, failure::Failure, output::Output, text_file};
 use stentor_proto::{
     method::admin,
     v1::{
@@ -240,7 +240,7 @@ fn read(file: &Path) -> Result<String, Failure> {
     if length as u64 > MAX_FILE_BYTES {
         return Err(Failure::misuse(format_args!("{name} is too large: it has more than {MAX_FILE_BYTES} bytes")));
     }
-    match String::from_utf8(stentor_demo::unmarked(bytes.into()).to_vec()) {
+    match text_file::read(&bytes[..]) {
         Ok(text) if text.trim().is_empty() => Err(Failure::misuse(format_args!("{name} is empty"))),
         Ok(text) => Ok(text),
         Err(_) => Err(Failure::misuse(format_args!("{name} is not a text file; .p12 and .cer files cannot be used"))),

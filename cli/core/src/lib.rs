@@ -18,6 +18,7 @@ pub mod route;
 pub mod session;
 pub mod shutdown;
 pub mod text;
+pub mod text_file;
 pub mod wait_notice;
 
 /// A running command. The compiler generates the code of an `async fn` in the crate that polls it, so each crate boxes

@@ -9,7 +9,6 @@ mod play;
 mod proof;
 mod report;
 mod showcase;
-mod text;
 pub mod time;
 
 use std::{
@@ -19,12 +18,11 @@ use std::{
     time::Instant,
 };
 
-use stentor_cli_core::{VerbFuture, cluster_file::ClusterFile, failure::Failure, output::Output};
+use stentor_cli_core::{VerbFuture, cluster_file::ClusterFile, failure::Failure, output::Output, text_file};
 use stentor_proto::{Bytes, ids::ConversationId};
 
 pub use plan::Plan;
 pub use report::Report;
-pub use text::unmarked;
 
 /// What is replayed when no path is given (sample/README.md has source and licence).
 const SAMPLE: [(&str, &[u8]); 3] = [
@@ -64,7 +62,14 @@ pub fn load(path: Option<&Path>, output: Output) -> Result<Plan, Failure> {
     };
     let (mut transcripts, alone) = (Vec::new(), files.len() == 1);
     for File { name, path, bytes } in files {
-        let transcript = parse::parse(&text::unmarked(bytes));
+        let transcript = match text_file::read(&bytes[..]) {
+            Ok(text) => parse::parse(&text.into()),
+            Err(error) if alone => return Err(Failure::misuse(format_args!("cannot read {path}: {error}"))),
+            Err(error) => {
+                output.notice(&format!("{path}: left out, {error}"));
+                continue;
+            }
+        };
         // A folder may have a README or a licence beside its conversations.
         if transcript.lines.is_empty() && !alone {
             output.notice(&format!("{path}: left out, no line of it is a message"));
@@ -172,6 +177,9 @@ mod tests {
         write("a.txt", "[12:00] <bob> ho\n[12:01] <ann> hi\n");
         write("a.log", "[12:00] <cat> miau\n");
         write("README.md", "# About\n=====\n");
+        let latin = dir.path().join("latin.txt");
+        fs::write(&latin, b"[12:00] <Ren\xe9> hi\n").unwrap();
+        assert!(matches!(load(Some(&latin), Output::new(false)), Err(Failure::Misuse(_))));
         fs::write(
             dir.path().join("c.txt"),
             b"\xff\xfe[\x001\x002\x00:\x000\x000\x00]\x00 \x00<\x00d\x00>\x00 \x00x\x00\r\x00\n\x00",

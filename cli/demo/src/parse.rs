@@ -1,5 +1,5 @@
-//! Parses chat logs: `[HH:MM] <name> text`, `[HH:MM]  * name action`, `=== system line`, and variants such as `name:
-//! text` or a tab after the name. Message bytes are sliced from the file, never re-encoded.
+//! Parses chat logs in UTF-8: `[HH:MM] <name> text`, `[HH:MM]  * name action`, `=== system line`, and variants
+//! such as `name: text` or a tab after the name. Message bytes are sliced from the file.
 
 use serde::Serialize;
 pub use stentor_api::clean_user;
@@ -127,13 +127,15 @@ pub fn parse(file: &Bytes) -> Transcript {
             None => transcript.unreadable(at + 1, "in no form that is known, such as `[HH:MM] <name> text`".into()),
             Some(Found::System) => transcript.skipped.system += 1,
             Some(Found::Said(Said { text: [], .. })) => transcript.skipped.empty += 1,
-            Some(Found::Said(said)) => match UserId::new(clean_user(&latin(said.name))) {
+            Some(Found::Said(said)) => match UserId::new(clean_user(&String::from_utf8_lossy(said.name))) {
                 Ok(user) => {
                     let from = end - said.text.len();
                     open = said.goes_on.then_some(from);
                     transcript.lines.push(Line { user, action: said.action, text: file.slice(from..end) });
                 }
-                Err(bad) => transcript.unreadable(at + 1, format!("the name {:?}: {bad}", latin(said.name))),
+                Err(bad) => {
+                    transcript.unreadable(at + 1, format!("the name {:?}: {bad}", String::from_utf8_lossy(said.name)))
+                }
             },
         }
     }
@@ -206,14 +208,6 @@ fn without_rank(name: &[u8]) -> &[u8] {
     }
 }
 
-/// User ids are UTF-8; a name in an older encoding is read byte by byte, so that it stays one name.
-pub fn latin(name: &[u8]) -> String {
-    match std::str::from_utf8(name) {
-        Ok(text) => text.to_owned(),
-        Err(_) => name.iter().copied().map(char::from).collect(),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -232,8 +226,8 @@ mod tests {
         let expected =
             [line("|trey|", false, b"usual  :)"), line("ann", true, b"waves"), line("bob", false, b" two spaces ")];
         assert_eq!(one(file).lines, expected);
-        assert_eq!(one(b"[09:59] <ann> caf\xe9 \x15\x1e").lines, [line("ann", false, b"caf\xe9 \x15\x1e")]);
-        assert_eq!(one(b"[09:59] <Ren\xe9> hi").lines, [line("Ren\u{e9}", false, b"hi")]);
+        assert_eq!(one(b"[09:59] <ann> tea \x15\x1e").lines, [line("ann", false, b"tea \x15\x1e")]);
+        assert_eq!(one("[09:59] <René> hi".as_bytes()).lines, [line("René", false, b"hi")]);
     }
 
     #[test]

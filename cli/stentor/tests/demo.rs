@@ -44,7 +44,7 @@ fn the_bundled_sample_is_sent_and_delivered_whole() {
 fn one_changed_byte_of_one_delivery_fails_the_proof() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("talk.txt");
-    std::fs::write(&file, b"[12:00] <ann> hello\n[12:01] <bob> caf\xe9\n[12:02]  * ann waves\n").unwrap();
+    std::fs::write(&file, "[12:00] <ann> hello\n[12:01] <bob> café\n[12:02]  * ann waves\n").unwrap();
     let path = file.to_str().unwrap();
     let (ended, report) = demo(Some(path), false);
     assert_eq!((ended.code, &report["ok"]), (0, &json!(true)), "{report} {}", ended.stderr);

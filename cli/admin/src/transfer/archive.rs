@@ -41,6 +41,12 @@ pub(super) struct Archive {
     pub(super) other_files: u64,
 }
 
+/// Whether a file's name says that it has JSON or text.
+pub(super) fn is_text(name: &str) -> bool {
+    let extension = name.rsplit('.').next().unwrap_or_default();
+    ["json", "jsonl", "txt", "log"].iter().any(|known| extension.eq_ignore_ascii_case(known))
+}
+
 pub(super) fn is_zip(file: &File) -> io::Result<bool> {
     let mut magic = [0; 4];
     file.read_at(&mut magic, 0)?;
@@ -106,8 +112,7 @@ impl Archive {
         if name.split('/').any(|part| part == "__MACOSX" || part == ".DS_Store" || part.starts_with("._")) {
             return Ok(false);
         }
-        let extension = name.rsplit('.').next().unwrap_or_default();
-        if !["json", "jsonl", "txt", "log"].iter().any(|known| extension.eq_ignore_ascii_case(known)) {
+        if !is_text(name) {
             self.other_files += 1;
             if self.name_bytes < MAX_NAME_BYTES / 2 {
                 self.name_bytes += name.len() + size_of::<(String, Location)>();

@@ -117,17 +117,25 @@ pub(super) fn open(input: &Input, args: &ImportArgs, users: &UserMap) -> Result<
                 reader.archive(&zip)
             })
         }
-        Some(file) => {
-            let file = Source::of(name.clone(), file).map_err(unreadable)?;
-            if input.id.is_empty() && format(&file).map_err(unreadable)? == Format::Text {
-                return Err(Failure::misuse(format_args!(
-                    "{name} is no export; the conversation of a chat log has its file's name, so give the file itself"
-                )));
+        Some(file) => match Source::of(name.clone(), file) {
+            Ok(file) => {
+                if input.id.is_empty() && format(&file).map_err(unreadable)? == Format::Text {
+                    return Err(Failure::misuse(format_args!(
+                        "{name} is no export; the conversation of a chat log has its file's name, so give the file itself"
+                    )));
+                }
+                let folder = fs::canonicalize(path).ok().and_then(|path| Some(path.parent()?.to_owned()));
+                reader.finds_files_in(folder.filter(|_| !input.id.is_empty()).map_or(Root::None, Root::Folder));
+                reader.file(file, &input.id)
             }
-            let folder = fs::canonicalize(path).ok().and_then(|path| Some(path.parent()?.to_owned()));
-            reader.finds_files_in(folder.filter(|_| !input.id.is_empty()).map_or(Root::None, Root::Folder));
-            reader.file(file, &input.id)
-        }
+            Err(error) if error.kind() != io::ErrorKind::InvalidData => return Err(unreadable(error)),
+            Err(error) if input.id.is_empty() || archive::is_text(&name) => Err(error),
+            // A folder may have a file such as `.DS_Store` beside its conversations.
+            Err(error) => {
+                reader.writer.warnings.add_general(Caveat::LeftOut, &format!("left out, {error}"));
+                Ok(())
+            }
+        },
     };
     let Reader { writer, exports, .. } = reader;
     match read.and_then(|()| writer.close(&name, exports)) {
@@ -158,7 +166,7 @@ fn format(file: &Arc<Source>) -> io::Result<Format> {
         }
     }
     let mut start = Vec::new();
-    file.reader()?.take(PROBE_BYTES).read_to_end(&mut start)?;
+    file.reader().take(PROBE_BYTES).read_to_end(&mut start)?;
     start.retain(|byte| !byte.is_ascii_whitespace());
     let start = String::from_utf8_lossy(&start);
     Ok(if telegram::MARKS.iter().any(|mark| start.contains(mark)) { Format::Telegram } else { Format::Lines })

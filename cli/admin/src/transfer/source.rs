@@ -1,19 +1,20 @@
-//! A file that can be read line by line several times. Only one line is in memory, however long it is.
+//! A text file that can be read line by line several times. Only one line is in memory, however long it is.
 
 use std::{
     fs::File,
-    io::{self, BufRead, BufReader, BufWriter, Read, Seek, SeekFrom, Write},
+    io::{self, BufRead, BufReader, BufWriter, Read, Seek, Write},
     os::unix::fs::FileExt,
     path::Path,
     sync::{Arc, OnceLock},
 };
+
+use stentor_cli_core::text_file;
 
 use super::{convert::Orphans, media::Media};
 
 /// No line of an export is longer: the longest body, with every character written by its number.
 const LINE_BYTES: u64 = 8 * 1024 * 1024;
 const BUFFER_BYTES: usize = 64 * 1024;
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// A file, and what people call it.
 #[derive(Debug)]
@@ -50,31 +51,23 @@ impl Source {
         Self::of(name_of(path), open_file(path)?)
     }
 
-    /// A file in UTF-16, or with carriage returns as line ends, is rewritten to a temporary one.
-    pub(super) fn of(name: String, file: File) -> io::Result<Arc<Self>> {
-        let mut begin = [0; 2];
-        let read = file.read_at(&mut begin, 0)?;
-        let file = match (read, begin) {
-            (2, [0xff, 0xfe]) => utf_8(file, u16::from_le_bytes)?,
-            (2, [0xfe, 0xff]) => utf_8(file, u16::from_be_bytes)?,
-            _ => file,
-        };
+    /// A file with a byte order mark, or with carriage returns as line ends, is rewritten to a temporary one. Any other is
+    /// read in place, since an export can be larger than `TMPDIR`.
+    pub(super) fn of(name: String, mut file: File) -> io::Result<Arc<Self>> {
+        file.rewind()?;
+        let file = if text_file::decode(&file, |_| Ok(()))? { file } else { decoded(file)? };
         let file = if ends_lines_with_cr(&file)? { with_line_feeds(file)? } else { file };
         Ok(Arc::new(Self { name, file, media: OnceLock::new(), orphans: OnceLock::new() }))
     }
 
-    /// Reads it from the start, without a byte order mark.
-    pub(super) fn reader(self: &Arc<Self>) -> io::Result<Reader> {
-        let mut reader = BufReader::with_capacity(BUFFER_BYTES, At { source: self.clone(), at: 0 });
-        if reader.fill_buf()?.starts_with(BYTE_ORDER_MARK) {
-            reader.consume(BYTE_ORDER_MARK.len());
-        }
-        Ok(reader)
+    /// Reads it from the start.
+    pub(super) fn reader(self: &Arc<Self>) -> Reader {
+        BufReader::with_capacity(BUFFER_BYTES, At { source: self.clone(), at: 0 })
     }
 
     /// The first byte that is not white space.
     pub(super) fn first_byte(self: &Arc<Self>) -> io::Result<Option<u8>> {
-        self.reader()?.bytes().find(|byte| !byte.as_ref().is_ok_and(u8::is_ascii_whitespace)).transpose()
+        self.reader().bytes().find(|byte| !byte.as_ref().is_ok_and(u8::is_ascii_whitespace)).transpose()
     }
 }
 
@@ -107,25 +100,11 @@ pub(super) fn spooled(mut from: impl Read) -> io::Result<File> {
     Ok(file)
 }
 
-fn utf_8(mut file: File, word: fn([u8; 2]) -> u16) -> io::Result<File> {
-    file.seek(SeekFrom::Start(2))?;
-    let (mut from, mut to, mut failed) = (BufReader::new(file), BufWriter::new(tempfile::tempfile()?), Ok(()));
-    let words = std::iter::from_fn(|| {
-        let mut bytes = [0; 2];
-        match from.read_exact(&mut bytes) {
-            Ok(()) => Some(word(bytes)),
-            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => None,
-            Err(error) => {
-                failed = Err(error);
-                None
-            }
-        }
-    });
-    for c in char::decode_utf16(words) {
-        to.write_all(c.unwrap_or(char::REPLACEMENT_CHARACTER).encode_utf8(&mut [0; 4]).as_bytes())?;
-    }
-    failed?;
-    to.into_inner().map_err(io::IntoInnerError::into_error)
+fn decoded(mut file: File) -> io::Result<File> {
+    file.rewind()?;
+    let mut to = tempfile::tempfile()?;
+    text_file::decode(file, |piece| to.write_all(piece.as_bytes()))?;
+    Ok(to)
 }
 
 /// A place between two lines.
@@ -199,9 +178,6 @@ impl Lines {
             read += self.from.skip_until(b'\n')? as u64;
         } else if text.last() == Some(&b'\n') {
             text.pop();
-        }
-        if from.at == 0 && text.starts_with(BYTE_ORDER_MARK) {
-            text.drain(..BYTE_ORDER_MARK.len());
         }
         self.next = Mark { at: from.at + read, lines: from.lines + 1 };
         Ok(Some(Line { number: self.next.lines, text, is_cut, from }))

@@ -20,8 +20,8 @@ pub(super) struct Json {
 }
 
 impl Json {
-    pub(super) fn new(file: &Arc<Source>) -> io::Result<Self> {
-        Ok(Self { from: file.reader()?, line: 1 })
+    pub(super) fn new(file: &Arc<Source>) -> Self {
+        Self { from: file.reader(), line: 1 }
     }
 
     /// The next byte that is not white space.

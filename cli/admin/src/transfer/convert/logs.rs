@@ -100,9 +100,6 @@ fn write(
     } else if said.is_notice {
         writer.warn(Caveat::Changed, "a notice of WhatsApp, such as that of a call, becomes a message");
     }
-    if std::str::from_utf8(&said.text).is_err() {
-        writer.warn(Caveat::Changed, "a message is not UTF-8 and keeps its bytes; convert the file with iconv first");
-    }
     let sender = writer.user(None, &said.name)?;
     let message = Message { time_ms, body: said.text.into(), is_action: said.is_action, ..Message::default() };
     writer.message(&sender, message).map(drop)

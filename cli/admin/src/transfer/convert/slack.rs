@@ -152,7 +152,7 @@ impl Export<'_, '_> {
     fn each(&mut self, list: &str, mut visit: impl FnMut(&mut Self, &Value) -> io::Result<()>) -> io::Result<()> {
         self.unread.remove(list);
         let mut read = || {
-            let mut json = Json::new(&self.archive.open(list)?)?;
+            let mut json = Json::new(&self.archive.open(list)?);
             json.expect(b'[')?;
             while json.has_next(b']')? {
                 (self.writer.warnings.part, self.writer.warnings.line) = (list.to_owned(), json.line);
@@ -229,7 +229,7 @@ impl Export<'_, '_> {
 }
 
 fn read_day(archive: &Archive, day: &str, channel: &mut Channel<'_>, writer: &mut Writer<'_>) -> io::Result<()> {
-    let mut json = Json::new(&archive.open(day)?)?;
+    let mut json = Json::new(&archive.open(day)?);
     json.expect(b'[')?;
     let (mut run, mut bytes) = (Vec::new(), 0);
     loop {

@@ -38,7 +38,7 @@ pub(in crate::transfer) const FOLDERS: [&str; 7] =
 
 pub(in crate::transfer) fn convert(file: &Arc<Source>, writer: &mut Writer<'_>) -> io::Result<()> {
     writer.users.product = "telegram:";
-    let mut export = Export { json: Json::new(file)?, writer, account: None };
+    let mut export = Export { json: Json::new(file), writer, account: None };
     export.object(true)?;
     export.json.end()
 }

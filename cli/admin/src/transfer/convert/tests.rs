@@ -275,6 +275,16 @@ fn a_telegram_export_is_refused_wherever_it_is_cut() {
 }
 
 #[test]
+fn a_file_in_another_encoding_is_not_imported() {
+    let (log, args) = (b"[12:00] <ann> hi\n[12:01] <Ren\xe9> hi\n", ImportArgs::default());
+    let refused = convert_bytes("talk.txt", log, &args);
+    assert!(refused.lines.is_empty() && refused.errors[0].contains("line 2 is not valid UTF-8"), "{refused:?}");
+    let other = convert_bytes("Thumbs.db", log, &args);
+    assert!(other.lines.is_empty() && other.errors.is_empty(), "{other:?}");
+    other.assert_warnings(&["left out, line 2 is not valid UTF-8"]);
+}
+
+#[test]
 fn a_user_map_and_a_prefix_choose_the_ids() {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("map"), r#"{"U1": "bob", "cleo": "u-3"}"#).unwrap();

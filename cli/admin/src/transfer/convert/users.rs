@@ -2,18 +2,17 @@
 
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
-    fs,
-    io::{self, Read},
+    fs, io,
     path::Path,
 };
 
-use stentor_cli_core::failure::Failure;
+use stentor_cli_core::{failure::Failure, text_file};
 use stentor_demo::parse::clean_user;
 use stentor_proto::ids::{AppId, MAX_USER_BYTES, UserId};
 use stentor_transport::erased_name;
 
 use crate::transfer::{
-    source::{Source, invalid},
+    source::invalid,
     warnings::{Caveat, Warnings},
 };
 
@@ -71,13 +70,12 @@ impl UserMap {
 
     pub(in crate::transfer) fn read(path: &Path) -> Result<Self, Failure> {
         let read = || -> io::Result<Self> {
-            let mut text = Vec::new();
-            Source::of(String::new(), fs::File::open(path)?)?.reader()?.read_to_end(&mut text)?;
+            let text = text_file::read(fs::File::open(path)?)?;
             let entry = |(from, to): (String, String)| match UserId::new(&to) {
                 Ok(user) => Ok((clean_user(&from), user)),
                 Err(bad) => Err(invalid(format!("{to:?}: {bad}"))),
             };
-            let map: BTreeMap<String, String> = serde_json::from_slice(&text)?;
+            let map: BTreeMap<String, String> = serde_json::from_str(&text)?;
             map.into_iter().map(entry).collect::<io::Result<_>>().map(|given| Self { given, ..Self::default() })
         };
         read().map_err(|error| {

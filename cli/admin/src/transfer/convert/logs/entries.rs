@@ -162,7 +162,7 @@ fn log_line(line: &[u8]) -> (Written, Content) {
         (_, Some(Found::System)) => Content::System,
         (_, Some(Found::Said(said))) => {
             let start = (said.text.len()..plain.len()).fold(0, |at, _| at + no_break_space(&line[at..]).unwrap_or(1));
-            let (name, text) = (parse::latin(said.name), line[start..].to_vec());
+            let (name, text) = (String::from_utf8_lossy(said.name).into_owned(), line[start..].to_vec());
             Content::Said(Said { name, text, is_action: said.action, may_continue: said.goes_on, ..Said::default() })
         }
     };

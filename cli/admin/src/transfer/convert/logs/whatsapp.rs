@@ -2,7 +2,6 @@
 //! `25/12/2023, 21:14 - Ann: hi` on Android, `[25.12.23, 9:14:05 PM] Ann: hi` on iOS.
 
 use chrono::NaiveTime;
-use stentor_demo::parse::latin;
 use stentor_proto::ids::MAX_USER_BYTES;
 
 use super::entries::{Content, Said};
@@ -108,7 +107,7 @@ fn speaker(rest: &[u8]) -> Option<(String, &[u8])> {
     let (name, text) = (0..rest.len().min(2 * MAX_USER_BYTES)).find_map(|at| {
         let after = rest[at..].strip_prefix(b":")?;
         let text = [" ", "\u{a0}", "\u{202f}"].iter().find_map(|space| after.strip_prefix(space.as_bytes()));
-        Some((latin(&rest[..at]), text.or(after.is_empty().then_some(after))?))
+        Some((String::from_utf8_lossy(&rest[..at]).into_owned(), text.or(after.is_empty().then_some(after))?))
     })?;
     let quotes = name.matches(['"', '“', '”', '„', '«', '»', '「', '」']).count();
     (quotes.is_multiple_of(2) && !name.trim().is_empty()).then_some((name, text))
