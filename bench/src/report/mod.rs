@@ -109,7 +109,7 @@ impl Report {
         Self {
             format: FORMAT,
             version: env!("CARGO_PKG_VERSION").into(),
-            began: chrono::Local::now().to_rfc3339_opts(chrono::SecondsFormat::Secs, false),
+            began: jiff::ZonedDateTime::now().strftime("%FT%T%:z").to_string(),
             scenario: scenario.into(),
             machine: Machine::this(&std::env::temp_dir()),
             workers: Vec::new(),

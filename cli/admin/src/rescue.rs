@@ -6,10 +6,9 @@ use std::{
     time::Duration,
 };
 
-use chrono::{DateTime, SecondsFormat};
 use clap::Args;
 use serde_json::json;
-use stentor_cli_core::{api::Api, args::ContextArgs, failure::Failure, output::Output};
+use stentor_cli_core::{api::Api, args::ContextArgs, failure::Failure, output::Output, timestamp};
 use stentor_engine::health::in_short;
 use stentor_proto::{
     method::admin,
@@ -117,10 +116,8 @@ fn row(it: &RescuedShard) -> Vec<String> {
     if it.survivor.is_empty() {
         return vec![shard, "none".into(), "-".into(), "everything".into()];
     }
-    let time = i64::try_from(it.complete_until_ms).ok().filter(|ms| *ms > 0).and_then(DateTime::from_timestamp_millis);
-    let loss = time.map_or("every change".into(), |time| {
-        format!("changes since {}", time.to_rfc3339_opts(SecondsFormat::Millis, true))
-    });
+    let time = timestamp(it.complete_until_ms).filter(|time| !time.is_zero());
+    let loss = time.map_or("every change".into(), |time| format!("changes since {time:.3}"));
     vec![shard, it.survivor.clone(), it.last_index.to_string(), loss]
 }
 

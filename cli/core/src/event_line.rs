@@ -8,10 +8,10 @@ pub mod parts;
 pub mod rtc;
 pub mod words;
 
-use std::{collections::BTreeMap, fmt::Display};
+use std::collections::BTreeMap;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use chrono::{Local, TimeZone};
+use jiff::tz::TimeZone;
 use serde::Serialize;
 use serde_json::{Value, json};
 use stentor_client::{
@@ -312,7 +312,7 @@ fn human(event: &Event, files: &Descriptions) -> String {
         (kind, _) => format!("-- {} {}", kind_name(kind), one_line(&event.subject)).trim_end().to_owned(),
     };
     let notes = one_line(&words::notes(event));
-    format!("{:>7}  {}  {sender}{blanks}  {said}{notes}", event.seq.0, time(&Local, event.stamp_ms.0))
+    format!("{:>7}  {}  {sender}{blanks}  {said}{notes}", event.seq.0, moment(event.stamp_ms.0))
 }
 
 /// An event as a sentence of its own, unless it reads as something that its sender did.
@@ -378,13 +378,13 @@ pub fn span(ms: u64) -> String {
 
 /// A moment, by this machine's time zone.
 pub fn moment(stamp_ms: u64) -> String {
-    time(&Local, stamp_ms)
+    time(TimeZone::system(), stamp_ms)
 }
 
 /// Date, time and offset, as a line of text can have them and as programs read them (RFC 3339).
-fn time<Z: TimeZone<Offset: Display>>(zone: &Z, stamp_ms: u64) -> String {
-    let at = i64::try_from(stamp_ms).ok().and_then(|ms| zone.timestamp_millis_opt(ms).single());
-    at.map_or_else(|| format!("{stamp_ms} ms"), |at| at.format("%Y-%m-%d %H:%M:%S%:z").to_string())
+fn time(zone: TimeZone, stamp_ms: u64) -> String {
+    let at = crate::timestamp(stamp_ms).map(|at| at.to_zoned_datetime(zone));
+    at.map_or_else(|| format!("{stamp_ms} ms"), |at| at.strftime("%Y-%m-%d %H:%M:%S%:z").to_string())
 }
 
 #[cfg(test)]
@@ -418,9 +418,9 @@ mod tests {
 
     #[test]
     fn times_have_a_date_and_say_their_offset() {
-        let tokyo = chrono::FixedOffset::east_opt(9 * 3_600).unwrap();
-        assert_eq!(time(&tokyo, 1_700_000_000_123), "2023-11-15 07:13:20+09:00");
-        assert_eq!(time(&chrono::Utc, 1_700_000_000_123), "2023-11-14 22:13:20+00:00");
-        assert_eq!(time(&tokyo, u64::MAX), format!("{} ms", u64::MAX));
+        let tokyo = TimeZone::fixed(jiff::tz::offset(9));
+        assert_eq!(time(tokyo.clone(), 1_700_000_000_123), "2023-11-15 07:13:20+09:00");
+        assert_eq!(time(TimeZone::UTC, 1_700_000_000_123), "2023-11-14 22:13:20+00:00");
+        assert_eq!(time(tokyo, u64::MAX), format!("{} ms", u64::MAX));
     }
 }

@@ -25,6 +25,11 @@ pub mod wait_notice;
 /// its commands: otherwise the binary's crate would compile all of them again after every edit.
 pub type VerbFuture<'a, T = ()> = futures_util::future::LocalBoxFuture<'a, Result<T, failure::Failure>>;
 
+/// A time in ms since the Unix epoch; `None` beyond the year 9999.
+pub fn timestamp(ms: u64) -> Option<jiff::Timestamp> {
+    jiff::Timestamp::from_millisecond(ms.try_into().ok()?).ok()
+}
+
 /// The time since the Unix epoch.
 pub fn unix_time() -> std::time::Duration {
     std::time::UNIX_EPOCH.elapsed().unwrap_or_default()

@@ -12,7 +12,7 @@ use std::{
 };
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use chrono::{Local, NaiveDateTime, TimeZone};
+use jiff::{civil::DateTime, tz::TimeZone};
 use serde_json::{Value, json};
 
 use crate::support::{Cluster, DEADLINE, Ended, processes::metric, stentor, wait_until};
@@ -59,7 +59,7 @@ fn log(path: &Path) -> Vec<Said> {
     let lines = bytes.split(|&byte| byte == b'\n').filter(|line| line.starts_with(b"["));
     let said = lines.filter_map(|line| {
         let clock = std::str::from_utf8(&line[1..6]).unwrap();
-        let at = NaiveDateTime::parse_from_str(&format!("{day} {clock}"), "%Y-%m-%d %H:%M").unwrap();
+        let at = DateTime::strptime("%Y-%m-%d %H:%M", format!("{day} {clock}")).unwrap();
         let (kind, rest, end) = match &line[8..] {
             [b'<', rest @ ..] => ("message", rest, b'>'),
             rest => ("action", &rest[3..], b' '),
@@ -68,12 +68,7 @@ fn log(path: &Path) -> Vec<Said> {
         // One blank stands before a text.
         let body = rest.get(end + if kind == "message" { 2 } else { 1 }..).filter(|body| !body.is_empty())?.to_vec();
         let sender = String::from_utf8(rest[..end].to_vec()).unwrap();
-        Some(Said {
-            kind,
-            sender,
-            body,
-            time_ms: Local.from_local_datetime(&at).earliest().unwrap().timestamp_millis(),
-        })
+        Some(Said { kind, sender, body, time_ms: TimeZone::system().to_timestamp(at).unwrap().as_millisecond() })
     });
     said.collect()
 }

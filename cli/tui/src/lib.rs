@@ -28,12 +28,13 @@ mod tests;
 
 use std::{io::IsTerminal, time::Duration};
 
-use chrono::{Local, Offset, TimeZone};
 use clap::Args;
 use crossterm::event::{Event, EventStream};
 use futures_util::StreamExt;
+use jiff::tz::TimeZone;
 use stentor_cli_core::{
-    VerbFuture, args::ContextArgs, failure::Failure, output::Output, session, shutdown::stop_signal, text, unix_time,
+    VerbFuture, args::ContextArgs, failure::Failure, output::Output, session, shutdown::stop_signal, text, timestamp,
+    unix_time,
 };
 use stentor_client::{Client, Connection};
 use tokio::sync::mpsc;
@@ -178,6 +179,5 @@ fn now_ms() -> u64 {
 
 /// This machine's time zone.
 fn zone(at_ms: u64) -> i32 {
-    let at = i64::try_from(at_ms).ok().and_then(|ms| Local.timestamp_millis_opt(ms).single());
-    at.map_or(0, |at| at.offset().fix().local_minus_utc())
+    timestamp(at_ms).map_or(0, |at| TimeZone::system().to_offset(at).seconds())
 }

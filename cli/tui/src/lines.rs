@@ -2,11 +2,15 @@
 
 use std::collections::VecDeque;
 
-use chrono::{DateTime, FixedOffset, NaiveDate};
+use jiff::{
+    civil::{Date, DateTime},
+    tz::Offset,
+};
 use ratatui::{
     style::{Color, Modifier, Style},
     text::{Line, Span},
 };
+use stentor_cli_core::timestamp;
 
 use super::{
     conversation::{Conversation, Fate, Page, RowKey, Sending},
@@ -129,7 +133,7 @@ impl<'a> Paper<'a> {
         if let Some(day) = self.day(index)
             && (0..index).rev().find_map(|earlier| self.day(earlier)) != Some(day)
         {
-            lines.push(self.rule(&day.format("%a %-d %b %Y").to_string(), DIM));
+            lines.push(self.rule(&day.strftime("%a %-d %b %Y").to_string(), DIM));
         }
         if self.is_first_new(index) {
             lines.push(self.rule("new", Style::new().fg(Color::Red)));
@@ -151,18 +155,18 @@ impl<'a> Paper<'a> {
         Line::styled(clip(&line, self.width), style)
     }
 
-    fn day(&self, index: usize) -> Option<NaiveDate> {
+    fn day(&self, index: usize) -> Option<Date> {
         let time_ms = match self.rows.get(index) {
             Some(row) => row.time_ms,
             None => self.sending.get(index - self.rows.len())?.since_ms,
         };
-        Some(self.local(time_ms)?.date_naive())
+        Some(self.local(time_ms)?.date())
     }
 
     /// A hidden stretch has no time.
-    fn local(&self, time_ms: u64) -> Option<DateTime<FixedOffset>> {
-        let moment = DateTime::from_timestamp_millis(i64::try_from(time_ms).ok().filter(|&ms| ms > 0)?)?;
-        Some(moment.with_timezone(&FixedOffset::east_opt((self.zone)(time_ms))?))
+    fn local(&self, time_ms: u64) -> Option<DateTime> {
+        let moment = timestamp(time_ms).filter(|at| !at.is_zero())?;
+        Some(Offset::from_seconds((self.zone)(time_ms)).ok()?.to_datetime(moment))
     }
 
     fn row(&self, row: &Row, lines: &mut Vec<Line<'static>>) {
@@ -218,7 +222,7 @@ impl<'a> Paper<'a> {
             Said::Notice(text) => ("--", DIM, text.clone(), DIM),
             Said::Hidden(text) => ("…", DIM, text.clone(), DIM),
         };
-        let time = self.local(time_ms).map_or_else(String::new, |at| at.format("%H:%M").to_string());
+        let time = self.local(time_ms).map_or_else(String::new, |at| at.strftime("%H:%M").to_string());
         // Without a column for names they stand in the text.
         let inline = if parts.name == 0 { format!("{lead} ") } else { String::new() };
         for (n, text) in wrap(&format!("{inline}{body}"), parts.said).into_iter().enumerate() {

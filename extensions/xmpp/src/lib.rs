@@ -19,6 +19,7 @@ mod profiles;
 mod rooms;
 mod session;
 mod stream;
+mod time;
 mod upload;
 mod xml;
 

@@ -7,7 +7,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use chrono::{DateTime, Local, NaiveDate};
+use jiff::{Timestamp, civil::Date, tz::TimeZone};
 use stentor_cli_core::failure::Failure;
 use stentor_demo as demo;
 
@@ -102,10 +102,10 @@ pub(super) fn open(input: &Input, args: &ImportArgs, users: &UserMap) -> Result<
     let unreadable = |error: io::Error| Failure::misuse(format_args!("cannot read {}: {error}", path.display()));
     let file = if path.is_dir() { None } else { Some(input.open_file().map_err(unreadable)?) };
     let name = source::name_of(path);
-    let modified = fs::metadata(path).and_then(|file| file.modified()).map_or_else(|_| Local::now(), DateTime::from);
+    let modified = fs::metadata(path).and_then(|file| file.modified()).ok().and_then(|at| at.try_into().ok());
+    let modified = TimeZone::system().to_datetime(modified.unwrap_or_else(Timestamp::now)).date();
     let writer = Writer::new(users, &args.id_prefix).map_err(Failure::failed)?;
-    let mut reader =
-        Reader { input, args, modified: modified.date_naive(), writer, root: Root::None, exports: Vec::new() };
+    let mut reader = Reader { input, args, modified, writer, root: Root::None, exports: Vec::new() };
     let read = match file {
         None => {
             reader.finds_files_in(Root::Folder(path.clone()));
@@ -175,7 +175,7 @@ fn format(file: &Arc<Source>) -> io::Result<Format> {
 struct Reader<'a> {
     input: &'a Input,
     args: &'a ImportArgs,
-    modified: NaiveDate,
+    modified: Date,
     writer: Writer<'a>,
     root: Root,
     /// Files that need no conversion.

@@ -1,6 +1,6 @@
 //! Describes task lists, calendar events, invoices and their changes, in words and as JSON.
 
-use jiff::{Timestamp, tz::TimeZone};
+use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 use stentor_client::{
     About, Event, Seq,
@@ -8,7 +8,7 @@ use stentor_client::{
 };
 
 use super::{moment, short, span};
-use crate::text::one_line;
+use crate::{text::one_line, timestamp};
 
 /// The name of a card's type (`tasks`, `event` or `invoice`) and its body; `None` for any other content.
 pub fn read(content_type: &str, body: &[u8]) -> Option<(&'static str, Value)> {
@@ -56,10 +56,7 @@ pub fn words(name: &str, card: &Value) -> String {
 fn when(event: &Value) -> String {
     let [start_ms, end_ms] = ["start_ms", "end_ms"].map(|key| event[key].as_u64().unwrap_or_default());
     let zone = TimeZone::get(text(event, "zone")).unwrap_or(TimeZone::UTC);
-    let date = |ms: u64| {
-        let at = i64::try_from(ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
-        at.map_or_else(|| moment(ms), |at| zone.to_datetime(at).date().to_string())
-    };
+    let date = |ms| timestamp(ms).map_or_else(|| moment(ms), |at| zone.to_datetime(at).date().to_string());
     let (first, last) = match event["all_day"] == true {
         true => (date(start_ms), date(end_ms.saturating_sub(1).max(start_ms))),
         false => (moment(start_ms), moment(end_ms.max(start_ms))),

@@ -2,7 +2,6 @@
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
-use chrono::DateTime;
 use stentor_proto::{
     ids::{ConversationId, UserId},
     method::conversations::{List, Show},
@@ -77,9 +76,9 @@ fn form(is_room: bool) -> Element {
 /// The query, and its `with`.
 fn parse(payload: &Element) -> Result<(Query, Option<String>), StanzaError> {
     let (mut query, mut with) = (Query { max: DEFAULT_RESULTS, ..Query::default() }, None);
-    let time = |text: &str| match DateTime::parse_from_rfc3339(text) {
-        Ok(time) => Ok(Some(u64::try_from(time.timestamp_millis()).unwrap_or_default())),
-        Err(_) => Err(StanzaError::bad_request("a time must look like 2026-01-31T12:00:00Z")),
+    let time = |text: &str| match crate::time::parse_ms(text) {
+        Some(ms) => Ok(Some(ms)),
+        None => Err(StanzaError::bad_request("a time must look like 2026-01-31T12:00:00Z")),
     };
     for field in payload.child("x", ns::DATA_FORMS).into_iter().flat_map(Element::children) {
         let value = field.child("value", ns::DATA_FORMS).map(Element::text).unwrap_or_default();

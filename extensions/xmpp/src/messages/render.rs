@@ -5,7 +5,6 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
-use chrono::{DateTime, SecondsFormat};
 use stentor_engine::bot::buttons::BUTTONS;
 use stentor_proto::{
     method::messages::ListReactions,
@@ -31,8 +30,6 @@ const ENCRYPTION_NOTICE: &str =
 const RETRACTION_FALLBACK: &str = "[A message was deleted.]";
 /// One page of reactions. Beyond it, each reaction in a room would cost each occupant several calls.
 const MAX_ROOM_REACTIONS: u64 = 100;
-/// A year has four digits (XEP-0082), and an import can declare any time.
-const MAX_TIME_MS: u64 = 253_402_300_799_999;
 
 /// What is needed of the message that an event refers to.
 #[derive(Debug)]
@@ -85,8 +82,7 @@ pub(super) fn is_shown(chat: Chat<'_>, event: &Event) -> bool {
 }
 
 pub(super) fn delay(time_ms: u64) -> Element {
-    let time = DateTime::from_timestamp_millis(time_ms.min(MAX_TIME_MS).cast_signed()).unwrap_or_default();
-    Element::new("delay", ns::DELAY).with("stamp", time.to_rfc3339_opts(SecondsFormat::Millis, true))
+    Element::new("delay", ns::DELAY).with("stamp", format!("{:.3}Z", crate::time::utc(time_ms)))
 }
 
 /// Whether the text has the form of a language tag.

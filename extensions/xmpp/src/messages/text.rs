@@ -1,6 +1,5 @@
 //! The text that stands for an event's content: plain text as it is, and a description of polls, cards, calls and the rest.
 
-use chrono::DateTime;
 use prost::Message;
 use serde_json::Value;
 use stentor_proto::{
@@ -67,8 +66,8 @@ fn button(button: &Value) -> Option<String> {
 }
 
 fn period(event: &Value) -> String {
-    let times = ["start_ms", "end_ms"].into_iter().filter_map(|key| event[key].as_i64().filter(|&ms| ms > 0));
-    let times = times.filter_map(DateTime::from_timestamp_millis).map(|it| it.format("%Y-%m-%d %H:%M UTC").to_string());
+    let times = ["start_ms", "end_ms"].into_iter().filter_map(|key| event[key].as_u64().filter(|&ms| ms > 0));
+    let times = times.map(|ms| crate::time::utc(ms).strftime("%Y-%m-%d %H:%M UTC").to_string());
     times.collect::<Vec<_>>().join(" to ")
 }
 

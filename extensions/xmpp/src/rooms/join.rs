@@ -272,8 +272,7 @@ fn history_limits(session: &Session, stanza: &Element) -> HistoryLimits {
     let attribute = |name| history.and_then(|history| history.attribute(name));
     let number = |name| attribute(name).and_then(|text| text.parse::<usize>().ok());
     let ago = |seconds| session.environment.wall_ms().saturating_sub((seconds as u64).saturating_mul(1_000));
-    let since = attribute("since").and_then(|text| chrono::DateTime::parse_from_rfc3339(text).ok());
-    let since_ms = since.map(|time| u64::try_from(time.timestamp_millis()).unwrap_or(0));
+    let since_ms = attribute("since").and_then(crate::time::parse_ms);
     HistoryLimits {
         max_stanzas: number("maxstanzas"),
         max_chars: number("maxchars"),

@@ -1,6 +1,6 @@
 //! Derives the order of day, month and year from all dates of a file. Where they do not decide it, the operator must.
 
-use chrono::NaiveDate;
+use jiff::civil::Date;
 
 use super::moment::Written;
 use crate::transfer::args::DateOrder;
@@ -13,7 +13,7 @@ struct Reading {
     /// The first line whose date does not exist in this order.
     impossible: Option<u64>,
     steps_back: u64,
-    last: Option<NaiveDate>,
+    last: Option<Date>,
 }
 
 #[derive(Debug, Default)]

@@ -6,7 +6,8 @@ mod whatsapp;
 
 use std::{collections::HashSet, io, sync::Arc};
 
-use chrono::{Days, Local, NaiveDate, TimeZone};
+use jiff::{SignedDuration, civil::Date, tz::TimeZone};
+use stentor_cli_core::timestamp;
 
 use self::entries::{Content, Entries, Said};
 use super::{
@@ -35,7 +36,7 @@ struct Found {
 /// Converts a log that has this name and was last modified on this day.
 pub(in crate::transfer) fn convert(
     file: &Arc<Source>,
-    (name, modified): (&str, NaiveDate),
+    (name, modified): (&str, Date),
     order: Option<DateOrder>,
     writer: &mut Writer<'_>,
 ) -> io::Result<()> {
@@ -49,7 +50,10 @@ pub(in crate::transfer) fn convert(
     derived.iter().for_each(|warning| writer.warnings.add_general(Caveat::Time, warning));
     let (first_day, origin) = match moment::day_in(name) {
         Some(day) => (day, "the file's name"),
-        None => (modified.checked_sub_days(Days::new(found.nights)).unwrap_or(modified), "its modification time"),
+        None => (
+            modified.saturating_sub(SignedDuration::from_hours(24 * found.nights.cast_signed())),
+            "its modification time",
+        ),
     };
     if found.lacks_first_day {
         let warning = format!("the log does not begin with a whole date; {first_day} is derived from {origin}");
@@ -76,9 +80,9 @@ pub(in crate::transfer) fn convert(
             }
         }
     }
-    if let Some(local) = local_ms.and_then(|ms| Local.timestamp_millis_opt(ms as i64).single()) {
-        let warning =
-            format!("times have no zone, and are read as local ones (UTC{}); TZ changes this", local.offset());
+    if let Some(first) = local_ms.and_then(timestamp) {
+        let offset = first.to_zoned_datetime(TimeZone::system()).strftime("%:z");
+        let warning = format!("times have no zone, and are read as local ones (UTC{offset}); TZ changes this");
         writer.warnings.add_general(Caveat::Time, &warning);
     }
     writer.finish(Chat { name: name.to_owned(), members: writer.speakers().to_vec(), ..Chat::default() })
@@ -120,7 +124,7 @@ fn attach(writer: &mut Writer<'_>, said: &Said) -> Option<String> {
 
 fn survey(file: &Arc<Source>) -> io::Result<Found> {
     let (mut found, mut entries, mut ignored) = (Found::default(), Entries::new(file)?, Warnings::default());
-    let (mut calendar, mut has_day) = (Calendar::new(NaiveDate::default(), DateOrder::Dmy), false);
+    let (mut calendar, mut has_day) = (Calendar::new(moment::EPOCH, DateOrder::Dmy), false);
     while let Some(entry) = entries.next(&mut ignored)? {
         found.dates.add(entry.line, &entry.written);
         calendar.at(&entry.written);

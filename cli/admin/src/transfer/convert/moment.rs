@@ -1,7 +1,10 @@
 //! Derives timestamps from chat logs, which often give only a time of day. Reading a file twice gives the same times.
 
-use chrono::{
-    Datelike, Days, FixedOffset, Local, Month, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta, TimeZone, Timelike,
+use jiff::{
+    SignedDuration,
+    civil::{self, Date, DateTime, Time},
+    fmt::{strtime, temporal::DateTimeParser},
+    tz::TimeZone,
 };
 
 use crate::transfer::args::DateOrder;
@@ -9,18 +12,19 @@ use crate::transfer::args::DateOrder;
 /// What stands before a date on a line of its own.
 const DAYS: [&[u8]; 5] =
     [b"--- Log opened ", b"--- Day changed ", b"**** BEGIN LOGGING AT ", b"Session Start: ", b"Session Time: "];
-/// Nobody has written later.
-const LAST_YEAR: i32 = 9_999;
+pub(super) const EPOCH: Date = civil::date(1970, 1, 1);
+/// A date without a year that lies further back is in the next year.
+const HALF_A_YEAR: SignedDuration = SignedDuration::from_hours(180 * 24);
 /// A clock that goes back by more has passed midnight; by less, somebody has set it.
-const HALF_A_DAY: TimeDelta = TimeDelta::hours(12);
+const HALF_A_DAY: SignedDuration = SignedDuration::from_hours(12);
 
 /// What stands before a line, as far as it says something.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Written {
-    clock: Option<NaiveTime>,
+    clock: Option<Time>,
     /// In seconds to the east; none: that of this machine.
     zone: Option<i32>,
-    year: Option<i32>,
+    year: Option<u32>,
     month: Option<u32>,
     day: Option<u32>,
     /// A date in three numbers, in the order in which they stand.
@@ -46,15 +50,15 @@ pub(super) fn read(text: &[u8]) -> Written {
 
 impl Written {
     /// A date in three numbers and a local time, which the caller has parsed.
-    pub(super) fn of(numbers: [u32; 3], has_points: bool, clock: Option<NaiveTime>) -> Self {
+    pub(super) fn of(numbers: [u32; 3], has_points: bool, clock: Option<Time>) -> Self {
         Self { numbers: Some(numbers), has_points, clock, ..Self::default() }
     }
 
     fn word(&mut self, word: &str) {
         if word.contains(':') {
             self.clock(word);
-        } else if let Ok(month) = word.parse::<Month>() {
-            self.month = Some(month.number_from_month());
+        } else if let Some(month) = ["%b", "%B"].into_iter().find_map(|form| strtime::parse(form, word).ok()?.month()) {
+            self.month = month.try_into().ok();
         } else if matches!(word, "am" | "a.m." | "pm" | "p.m.") {
             self.half(word.starts_with('p'));
         } else if matches!(word, "utc" | "gmt" | "z" | "+0000") {
@@ -63,7 +67,7 @@ impl Written {
             let numbers: Result<Vec<u32>, _> = word.split(['-', '/', '.']).map(str::parse).collect();
             match numbers.as_deref() {
                 Ok(&[a, b, c]) => (self.numbers, self.has_points) = (Some([a, b, c]), word.contains('.')),
-                Ok(&[year @ (32..)]) => self.year = i32::try_from(year).ok(),
+                Ok(&[year @ (32..)]) => self.year = Some(year),
                 Ok(&[day]) => self.day = Some(day),
                 // A day of the week.
                 _ => {}
@@ -80,14 +84,14 @@ impl Written {
         let (Some(hour), Some(minute), Some(second)) = (next(), next(), next()) else { return };
         let fraction = format!("{:0<3.3}", parts.next().unwrap_or_default()).parse().unwrap_or_default();
         // Some count a leap second.
-        self.clock = NaiveTime::from_hms_milli_opt(hour, minute, second.min(59), fraction);
+        self.clock = time_of(hour, minute, second.min(59), fraction);
         match behind.as_bytes() {
             [b'a' | b'p', ..] => self.half(behind.starts_with('p')),
             [b'z', ..] => self.zone = Some(0),
             [b'+' | b'-', ..] => {
-                // Some leave out the minutes.
-                let zone = behind.parse::<FixedOffset>().or_else(|_| format!("{behind}00").parse());
-                self.zone = zone.ok().map(|zone| zone.local_minus_utc());
+                let zone =
+                    DateTimeParser::new().parse_time_zone(behind.trim_end_matches(|c: char| !c.is_ascii_digit()));
+                self.zone = zone.and_then(|zone| zone.to_fixed_offset()).ok().map(|offset| offset.seconds());
             }
             _ => {}
         }
@@ -95,10 +99,10 @@ impl Written {
 
     /// Noon is 12 pm, and midnight 12 am.
     fn half(&mut self, is_second: bool) {
-        let half = if is_second { HALF_A_DAY } else { TimeDelta::zero() };
+        let half = if is_second { HALF_A_DAY } else { SignedDuration::ZERO };
         self.clock = self.clock.map(|clock| {
-            let first = if clock.hour() >= 12 { clock - HALF_A_DAY } else { clock };
-            first + half
+            let first = if clock.hour() >= 12 { clock.wrapping_sub(HALF_A_DAY) } else { clock };
+            first.wrapping_add(half)
         });
     }
 
@@ -119,34 +123,34 @@ impl Written {
         self.numbers.is_some() || self.year.is_some()
     }
 
-    pub(super) fn date(&self, order: DateOrder) -> Option<NaiveDate> {
+    pub(super) fn date(&self, order: DateOrder) -> Option<Date> {
         let (year, month, day) = match (self.numbers, order) {
             (None, _) => (self.year?, self.month?, self.day?),
             (Some([year @ (32..), month, day]), _)
             | (Some([year, month, day]), DateOrder::Ymd)
             | (Some([day, month, year]), DateOrder::Dmy)
-            | (Some([month, day, year]), DateOrder::Mdy) => (i32::try_from(year).ok()?, month, day),
+            | (Some([month, day, year]), DateOrder::Mdy) => (year, month, day),
         };
         let year = match year {
             ..70 => 2_000 + year,
             70..100 => 1_900 + year,
             _ => year,
         };
-        NaiveDate::from_ymd_opt(year, month, day).filter(|date| date.year() <= LAST_YEAR)
+        date_of(year, month, day)
     }
 }
 
 /// The day that a line without a time names, as some programs write it when one begins.
-pub(super) fn day(line: &[u8]) -> Option<NaiveDate> {
+pub(super) fn day(line: &[u8]) -> Option<Date> {
     let rest = DAYS.iter().find_map(|known| line.strip_prefix(*known))?;
     read(rest.trim_ascii_end()).date(DateOrder::Dmy)
 }
 
 /// The day that a file's name has: `2006-01-02`, `chat_20060102`.
-pub(super) fn day_in(name: &str) -> Option<NaiveDate> {
+pub(super) fn day_in(name: &str) -> Option<Date> {
     let numbers: Vec<&str> = name.split(|c: char| !c.is_ascii_digit()).filter(|part| !part.is_empty()).collect();
     let date = |year: &str, month: &str, day: &str| {
-        let date = NaiveDate::from_ymd_opt(year.parse().ok()?, month.parse().ok()?, day.parse().ok()?);
+        let date = date_of(year.parse().ok()?, month.parse().ok()?, day.parse().ok()?);
         date.filter(|date| date.year() > 1970)
     };
     let whole = |number: &&str| if number.len() == 8 { date(&number[..4], &number[4..6], &number[6..]) } else { None };
@@ -160,68 +164,76 @@ pub(super) fn day_in(name: &str) -> Option<NaiveDate> {
 /// Knows which day it is while a log is read.
 #[derive(Debug, Clone)]
 pub(super) struct Calendar {
-    day: NaiveDate,
+    day: Date,
     order: DateOrder,
-    last: Option<NaiveTime>,
+    last: Option<Time>,
     /// Midnights that only the clock has told of.
     pub(super) nights: u64,
 }
 
 impl Calendar {
     /// A log that begins on this day unless it says otherwise.
-    pub(super) fn new(day: NaiveDate, order: DateOrder) -> Self {
+    pub(super) fn new(day: Date, order: DateOrder) -> Self {
         Self { day, order, last: None, nights: 0 }
     }
 
     /// A day begins.
-    pub(super) fn turn_to(&mut self, day: NaiveDate) {
+    pub(super) fn turn_to(&mut self, day: Date) {
         (self.day, self.last) = (day, None);
     }
 
     /// The moment of the next line, in ms since 1970. `None`: no clock shows it.
     pub(super) fn at(&mut self, written: &Written) -> Option<u64> {
         let clock = written.clock?;
-        let in_year = |year| NaiveDate::from_ymd_opt(year, written.month?, written.day?);
+        let in_year = |year: i16| date_of(year.try_into().ok()?, written.month?, written.day?);
         if let Some(day) = written.date(self.order) {
             self.day = day;
         } else if let Some(this_year) = in_year(self.day.year()) {
-            let is_next = this_year + Days::new(180) < self.day;
+            let is_next = self.day.duration_since(this_year) > HALF_A_YEAR;
             self.day = in_year(self.day.year() + 1).filter(|_| is_next).unwrap_or(this_year);
-        } else if self.last.is_some_and(|last| last.signed_duration_since(clock) > HALF_A_DAY) {
-            self.day = self.day + Days::new(1);
+        } else if self.last.is_some_and(|last| last.duration_since(clock) > HALF_A_DAY) {
+            self.day = self.day.tomorrow().unwrap_or(self.day);
             self.nights += 1;
         }
         self.last = Some(clock);
-        let at = self.day.and_time(clock);
+        let at = self.day.to_datetime(clock);
         let ms = match written.zone {
-            Some(east) => at.and_utc().timestamp_millis() - i64::from(east) * 1_000,
+            Some(east) => utc(at) - i64::from(east) * 1_000,
             None => local(at),
         };
         Some(u64::try_from(ms).unwrap_or_default().max(1))
     }
 }
 
-/// An hour that the clocks leave out in spring is the next one.
-pub(super) fn local(at: NaiveDateTime) -> i64 {
-    let on = |at: NaiveDateTime| Local.from_local_datetime(&at).earliest();
-    on(at)
-        .or_else(|| on(at + TimeDelta::hours(1)))
-        .map_or_else(|| at.and_utc().timestamp_millis(), |at| at.timestamp_millis())
+/// A time of this machine's zone, in ms since 1970. An hour that the clocks leave out in spring is the next one, and one that
+/// they repeat in autumn is the second. Another choice would make a repeated import differ from its first run.
+pub(super) fn local(at: DateTime) -> i64 {
+    TimeZone::system().to_ambiguous_timestamp(at).later().map_or_else(|_| utc(at), |at| at.as_millisecond())
+}
+
+fn utc(at: DateTime) -> i64 {
+    at.duration_since(EPOCH.into()).as_millis() as i64
+}
+
+fn date_of(year: u32, month: u32, day: u32) -> Option<Date> {
+    Date::new(year.try_into().ok()?, month.try_into().ok()?, day.try_into().ok()?).ok()
+}
+
+pub(super) fn time_of(hour: u32, minute: u32, second: u32, ms: u16) -> Option<Time> {
+    Time::new(hour.try_into().ok()?, minute.try_into().ok()?, second.try_into().ok()?, i32::from(ms) * 1_000_000).ok()
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use jiff::civil::date;
 
-    fn date(year: i32, month: u32, day: u32) -> NaiveDate {
-        NaiveDate::from_ymd_opt(year, month, day).unwrap()
-    }
+    use super::*;
 
     /// As UTC, whatever the machine's zone.
     fn at(calendar: &mut Calendar, text: &str) -> String {
         let written = Written { zone: read(text.as_bytes()).zone.or(Some(0)), ..read(text.as_bytes()) };
         let ms = calendar.at(&written).unwrap();
-        chrono::DateTime::from_timestamp_millis(ms as i64).unwrap().format("%Y-%m-%d %H:%M:%S%.3f").to_string()
+        stentor_cli_core::timestamp(ms).unwrap().strftime("%Y-%m-%d %H:%M:%S%.3f").to_string()
     }
 
     #[test]
@@ -237,6 +249,7 @@ mod tests {
             ("2007-03-04T12:34:56+01:00", "2007-03-04 11:34:56.000"),
             ("2007-03-04 12:34:56 UTC", "2007-03-04 12:34:56.000"),
             ("Mar 04 12:34:56", "2006-03-04 12:34:56.000"),
+            ("4 March 2007 12:34", "2007-03-04 12:34:00.000"),
             ("Sun 4 Mar 2007 12:34", "2007-03-04 12:34:00.000"),
             ("04/03/07, 12:34", "2007-03-04 12:34:00.000"),
             ("04/03/98, 12:34", "1998-03-04 12:34:00.000"),

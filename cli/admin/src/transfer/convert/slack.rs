@@ -11,7 +11,7 @@ use std::{
     io,
 };
 
-use chrono::NaiveDate;
+use jiff::civil::Date;
 use serde::Deserialize;
 use serde_json::Value;
 use stentor_proto::{ids::UserId, v1::ConversationKind};
@@ -93,7 +93,7 @@ pub(in crate::transfer) fn convert(
 }
 
 fn is_day(file: &str) -> bool {
-    NaiveDate::parse_from_str(file, "%Y-%m-%d.json").is_ok()
+    Date::strptime("%Y-%m-%d.json", file).is_ok()
 }
 
 fn listed_user(writer: &mut Writer<'_>, listed: &Value) -> io::Result<()> {

@@ -12,7 +12,7 @@ use std::{
     sync::Arc,
 };
 
-use chrono::NaiveDateTime;
+use jiff::civil::DateTime;
 use serde_json::Value;
 use stentor_proto::{ids::UserId, v1::ConversationKind};
 
@@ -189,7 +189,7 @@ fn time_ms(writer: &mut Writer<'_>, source: &Value) -> io::Result<u64> {
         return Ok(u64::from(seconds) * 1_000);
     }
     writer.warn(Caveat::Time, "a message has no `date_unixtime`, so its time is read as a local one; TZ changes this");
-    let date = field(source, "date").parse::<NaiveDateTime>().ok();
+    let date = DateTime::strptime("%FT%T%.f", field(source, "date")).ok();
     let ms = date.and_then(|date| u64::try_from(moment::local(date)).ok());
     ms.ok_or_else(|| invalid(format!("the message at line {} has no valid `date`", writer.warnings.line)))
 }

@@ -6,10 +6,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use chrono::{Local, TimeZone};
 use flate2::{Compression, write::DeflateEncoder};
+use jiff::tz::TimeZone;
 use rawzip::{CompressionMethod, ZipArchiveWriter};
-use stentor_cli_core::event_line::short;
+use stentor_cli_core::{event_line::short, timestamp};
 
 use crate::transfer::{
     args::{DateOrder, ImportArgs},
@@ -82,7 +82,8 @@ fn convert_with(path: &Path, args: &ImportArgs) -> Converted {
                     survey(file, again, &app, (&line, about), &mut checks, |at, why| panic!("{at}: {why}")).unwrap();
                 }
                 Given::Event(event) => {
-                    let time = Local.timestamp_millis_opt(event.time_ms as i64).unwrap().format("%F %T").to_string();
+                    let time =
+                        TimeZone::system().to_datetime(timestamp(event.time_ms).unwrap()).strftime("%F %T").to_string();
                     converted.times.extend((event.kind == "message").then_some(time));
                     converted.lines.extend((event.kind != "created").then(|| describe(*event)));
                 }

@@ -3,7 +3,7 @@
 
 use std::{borrow::Cow, collections::VecDeque, io, sync::Arc};
 
-use chrono::NaiveDate;
+use jiff::civil::Date;
 use stentor_demo::{
     parse::{self, Found},
     time,
@@ -33,7 +33,7 @@ pub(super) enum Content {
     Said(Said),
     System,
     /// A day begins.
-    Day(NaiveDate),
+    Day(Date),
     Unreadable,
 }
 

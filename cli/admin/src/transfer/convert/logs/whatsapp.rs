@@ -1,11 +1,10 @@
 //! Parses the first line of a message in WhatsApp's text export. The phone's system and region choose its form:
 //! `25/12/2023, 21:14 - Ann: hi` on Android, `[25.12.23, 9:14:05 PM] Ann: hi` on iOS.
 
-use chrono::NaiveTime;
 use stentor_proto::ids::MAX_USER_BYTES;
 
 use super::entries::{Content, Said};
-use crate::transfer::convert::moment::Written;
+use crate::transfer::convert::moment::{self, Written};
 
 const LEFT_TO_RIGHT: &str = "\u{200e}";
 const RIGHT_TO_LEFT: &str = "\u{200f}";
@@ -189,7 +188,7 @@ fn start(line: &[u8]) -> Option<(Shape, Written, &[u8])> {
         && date[0].1 == date[1].1
         && clock[..clock.len() - 1].iter().all(|(_, separator)| ":.".contains(*separator));
     let second = clock.get(2).map_or(0, |(second, _)| *second);
-    let time = NaiveTime::from_hms_opt(tokens.hour(clock[0].0)?, clock[1].0, second);
+    let time = moment::time_of(tokens.hour(clock[0].0)?, clock[1].0, second, 0);
     let written = Written::of([date[0].0, date[1].0, date[2].0], date[0].1 == '.', time);
     separators_fit.then_some((Shape { end, has_seconds: clock.len() == 3, is_time_first }, written, rest))
 }
