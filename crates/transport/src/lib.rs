@@ -43,7 +43,7 @@ cfg_if::cfg_if! {
         pub use self::auth::{payment, sign_in_code, sign_out, webhook};
         pub use self::auth::launch;
         pub use self::host::server::Listener;
-        pub use self::http::{assets, connect, fetch, file_route, grpc, hook, origins, outbound, plain, prefix_route, probe, probes, status, unary};
+        pub use self::http::{assets, client, connect, file_route, grpc, origins, outbound, plain, prefix_route, probe, probes, status, unary};
         pub use self::http::request_context;
         pub use self::tls::{credentials, examine, pki, tickets};
     }

@@ -2,18 +2,23 @@
 //! with the API's message, and never treats a missing response as a result.
 
 use std::{
+    fmt::Display,
     path::{Path, PathBuf},
     time::Duration,
 };
 
 use serde_json::Value;
 use stentor_cli_core::{failure::Failure, output::Output};
-use stentor_transport::{Address, fetch::Https};
+use stentor_transport::{
+    Address,
+    client::{Client, Method, Options},
+};
 use tokio::time::Instant;
 
 /// A control plane that is upgraded is away for longer than a moment.
 const TRY_FOR: Duration = Duration::from_secs(60);
 const AGAIN: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 const CONFLICT: u16 = 409;
 /// All brokers of a new cluster write one ConfigMap at the same time.
@@ -23,8 +28,7 @@ const MAX_ANSWER_BYTES: usize = 16 * 1024 * 1024;
 
 /// See the module.
 pub(super) struct Api {
-    https: Https,
-    /// Where it is.
+    client: Client,
     server: Address,
     account: PathBuf,
     /// The pod's own.
@@ -41,10 +45,13 @@ impl Api {
             })
         };
         let place = format!("{}:{}", variable("KUBERNETES_SERVICE_HOST")?, variable("KUBERNETES_SERVICE_PORT")?);
-        let server = place.parse().map_err(Failure::misuse)?;
-        let https = Https::new(Some(&account.join("ca.crt")), MAX_ANSWER_BYTES).map_err(Failure::misuse)?;
+        let server: Address = place.parse().map_err(Failure::misuse)?;
+        let ca = account.join("ca.crt");
+        let options =
+            Options { ca: Some(&ca), timeout: TIMEOUT, max_response_bytes: MAX_ANSWER_BYTES, uses_proxy: true };
+        let client = Client::new(&format!("https://{server}"), options).map_err(Failure::misuse)?;
         let namespace = read(account, "namespace")?;
-        Ok(Self { https, server, account: account.to_owned(), namespace, output })
+        Ok(Self { client, server, account: account.to_owned(), namespace, output })
     }
 
     /// An object; `None` if there is none.
@@ -97,23 +104,26 @@ impl Api {
 
     async fn call(&self, call: (&str, &str), object: Option<&Value>) -> Result<(u16, Value), Failure> {
         let body = object.map(Value::to_string).unwrap_or_default();
-        let method = call.0.parse().map_err(Failure::failed)?;
-        let asked = (method, &*format!("https://{}{}", self.server, call.1));
+        let method: Method = call.0.parse().map_err(Failure::failed)?;
+        let failed = |why: &dyn Display| format!("{} https://{}{}: {why}", call.0, self.server, call.1);
         let (deadline, mut is_told) = (Instant::now() + TRY_FOR, false);
         loop {
             // It is a new one every hour.
             let bearer = format!("Bearer {}", read(&self.account, "token")?);
             let headers = [("authorization", &*bearer), ("content-type", "application/json")];
-            let why = match self.https.call(asked.clone(), &headers, body.clone()).await {
-                Ok((status, said)) => {
-                    let (status, said) = (status.as_u16(), serde_json::from_slice(&said).unwrap_or_default());
+            let why = match self.client.send(method.clone(), call.1, &headers, body.clone()).await {
+                Ok(response) if response.is_truncated => {
+                    failed(&format_args!("the response broke off, or has more than {MAX_ANSWER_BYTES} bytes"))
+                }
+                Ok(response) => {
+                    let (status, said) = (response.status, serde_json::from_slice(&response.body).unwrap_or_default());
                     if status != 429 && status < 500 {
                         return Ok((status, said));
                     }
                     refusal(call, status, &said)
                 }
-                Err(error) if error.is_stranger() => return Err(Failure::failed(error)),
-                Err(error) => error.to_string(),
+                Err(error) if error.is_permanent() => return Err(Failure::Failed(failed(&error))),
+                Err(error) => failed(&error),
             };
             if Instant::now() + AGAIN >= deadline {
                 return Err(Failure::Failed(why));

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
-use stentor_transport::hook::BadHook;
+use stentor_transport::client::ClientError;
 use thiserror::Error;
 
 /// How uploads are inspected.
@@ -47,7 +47,7 @@ fn default_timeout_ms() -> u64 {
 pub enum BadInspectorConfig {
     /// The scanner's address or authority is unusable.
     #[error("scanner: {0}")]
-    Scanner(#[from] BadHook),
+    Scanner(#[from] ClientError),
     /// No scan could succeed.
     #[error("scanner: timeout_ms must be above 0")]
     ZeroTimeout,

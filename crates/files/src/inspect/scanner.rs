@@ -9,15 +9,17 @@ use stentor_proto::{
     v1::{File, Refusal},
 };
 use stentor_queue::{Owner, QueueLimits, WorkQueue};
-use stentor_transport::hook::Hook;
+use stentor_transport::client::{Body, Client, Method, Options};
 
 use super::{BadInspectorConfig, Content, ScannerConfig};
 
 /// Each scan holds buffers of the store.
 const SCANS: QueueLimits = QueueLimits { capacity: 5, per_app: 4, per_user: 2, waiting: 1_024, waiting_per_user: 128 };
+/// So much of a response is logged.
+const MAX_VERDICT_BYTES: usize = 1024;
 
 pub(crate) struct Scanner {
-    hook: Hook,
+    client: Client,
     scans: WorkQueue,
 }
 
@@ -26,21 +28,25 @@ impl Scanner {
         if config.timeout_ms == 0 {
             return Err(BadInspectorConfig::ZeroTimeout);
         }
-        let hook = Hook::new(&config.url, config.ca.as_deref(), Duration::from_millis(config.timeout_ms))?;
-        Ok(Self { hook, scans: WorkQueue::new("scans", SCANS) })
+        let (ca, timeout) = (config.ca.as_deref(), Duration::from_millis(config.timeout_ms));
+        let options = Options { ca, timeout, max_response_bytes: MAX_VERDICT_BYTES, uses_proxy: false };
+        Ok(Self { client: Client::new(&config.url, options)?, scans: WorkQueue::new("scans", SCANS) })
     }
 
     /// `FILE_REJECTED` is the scanner's verdict. Any other failure is retryable.
     pub(crate) async fn scan(&self, owner: &Owner, file: &File, content: &dyn Content) -> Result<(), Refusal> {
         let _permit = self.scans.acquire(owner, 1).await?;
         let name = utf8_percent_encode(&file.name, NON_ALPHANUMERIC).to_string();
+        let length = file.size.to_string();
         let headers = [
+            ("content-length", length.as_str()),
             ("content-type", "application/octet-stream"),
             ("stentor-file-id", file.id.as_str()),
             ("stentor-file-name", name.as_str()),
         ];
         let body = content.read(0..file.size).map_err(|refusal| io::Error::other(refusal.message));
-        let error = match self.hook.post(&headers, file.size, body).await {
+        let sent = self.client.send(Method::POST, "", &headers, Body::wrap_stream(body)).await;
+        let error = match sent.map(|response| (response.status, response.body)) {
             Ok((200 | 204, _)) => return Ok(()),
             Ok((status @ (406 | 413 | 422), verdict)) => {
                 let verdict = String::from_utf8_lossy(&verdict);

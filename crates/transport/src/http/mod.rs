@@ -8,12 +8,11 @@ cfg_if::cfg_if! {
     if #[cfg(feature = "server")] {
         pub(crate) mod accept;
         pub mod assets;
+        pub mod client;
         pub mod connect;
         pub(crate) mod connection;
-        pub mod fetch;
         pub mod file_route;
         pub mod prefix_route;
-        pub mod hook;
         pub mod grpc;
         mod low_priority;
         pub mod origins;

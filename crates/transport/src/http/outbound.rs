@@ -18,13 +18,15 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use bytes::Bytes;
 use futures_util::FutureExt;
 use http::{HeaderMap, HeaderValue, Uri, header};
-use http_body_util::Full;
+use http_body_util::{BodyExt, Full};
+use hyper::body::Body;
 use percent_encoding::percent_decode_str;
 pub use reqwest::{Method, Url};
 use rustls::{ClientConfig, RootCertStore};
 use serde::{Deserialize, Serialize};
 use stentor_proto::{reason::Reason, v1::Refusal};
 use thiserror::Error;
+use tokio::time::{Instant, timeout_at};
 
 pub use self::{allow::Allowed, pinned::certificate_sha256, proxy::ProxyUrl};
 use self::{
@@ -33,7 +35,7 @@ use self::{
     pool::Pools,
     proxy::Proxy,
 };
-use super::fetch::add_authorities;
+use super::client::add_authorities;
 use crate::tls::TlsError;
 
 const USER_AGENT: &str = concat!("Stentor/", env!("CARGO_PKG_VERSION"));
@@ -132,6 +134,28 @@ pub struct Response {
 }
 
 impl Response {
+    /// The status is the result, also if the body breaks off.
+    pub(super) async fn read<B: Body<Data = Bytes> + Unpin>(
+        response: http::Response<B>,
+        deadline: Instant,
+        max_bytes: usize,
+    ) -> Self {
+        let ((head, mut incoming), mut body) = (response.into_parts(), Vec::<u8>::new());
+        let is_truncated = loop {
+            let chunk = match timeout_at(deadline, incoming.frame()).await {
+                Ok(None) => break false,
+                Ok(Some(Ok(frame))) => frame.into_data().unwrap_or_default(),
+                Ok(Some(Err(_))) | Err(_) => break true,
+            };
+            let room = max_bytes - body.len();
+            body.extend_from_slice(&chunk[..chunk.len().min(room)]);
+            if chunk.len() > room {
+                break true;
+            }
+        };
+        Self { status: head.status.as_u16(), body, is_truncated, headers: head.headers }
+    }
+
     /// Whether the status is 2xx.
     pub fn is_success(&self) -> bool {
         (200..300).contains(&self.status)

@@ -1,4 +1,4 @@
-//! A client for a node's probes, used by tools that start nodes and wait for them. Time and response size are bounded.
+//! Asks a node whether it is up and ready, for tools that start nodes and wait for them.
 
 use std::{
     io,
@@ -6,15 +6,17 @@ use std::{
     time::Duration,
 };
 
-use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    net::{TcpStream, UdpSocket},
+use tokio::net::UdpSocket;
+
+use crate::{
+    Address,
+    client::{Client, Method, Options},
+    outbound::Response,
+    probes::PROCESS,
 };
 
-use crate::{Address, probes::PROCESS};
-
 /// No page is longer: a node's metrics are some ten KiB.
-const MAX_PAGE_BYTES: u64 = 1024 * 1024;
+const MAX_PAGE_BYTES: usize = 1024 * 1024;
 
 /// What a node says at `/readyz`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,36 +29,22 @@ pub struct Readiness {
 
 /// Asks a node whether it is ready, and who it is.
 pub async fn readiness(addr: SocketAddr, within: Duration) -> io::Result<Readiness> {
-    let (status, head, _) = ask(addr, "/readyz", within).await?;
-    let process = head.lines().find_map(|line| {
-        let (name, value) = line.split_once(':')?;
-        name.eq_ignore_ascii_case(PROCESS).then(|| value.trim().parse().ok())?
-    });
-    Ok(Readiness { ready: status == 200, process })
+    let response = ask(addr, "/readyz", within).await?;
+    let process = response.header(PROCESS).and_then(|id| id.parse().ok());
+    Ok(Readiness { ready: response.status == 200, process })
 }
 
-/// The text of `GET path` (`/metrics`); an error unless the node answers 200.
+/// The text of `GET path` (`/metrics`); an error unless the node answers 200 with a whole page.
 pub async fn get(addr: SocketAddr, path: &str, within: Duration) -> io::Result<String> {
-    match ask(addr, path, within).await? {
-        (200, _, body) => Ok(body),
-        _ => Err(io::Error::from(io::ErrorKind::InvalidData)),
-    }
+    let Response { status, body, is_truncated, .. } = ask(addr, path, within).await?;
+    let page = String::from_utf8(body).ok().filter(|_| status == 200 && !is_truncated);
+    page.ok_or_else(|| io::ErrorKind::InvalidData.into())
 }
 
-/// Status, head and body of an answer.
-async fn ask(addr: SocketAddr, path: &str, within: Duration) -> io::Result<(u16, String, String)> {
-    let ask = async {
-        let mut stream = TcpStream::connect(addr).await?;
-        let request = format!("GET {path} HTTP/1.0\r\nhost: {addr}\r\nconnection: close\r\n\r\n");
-        stream.write_all(request.as_bytes()).await?;
-        let mut answer = String::new();
-        stream.take(MAX_PAGE_BYTES).read_to_string(&mut answer).await?;
-        let (head, body) = answer.split_once("\r\n\r\n").unwrap_or_default();
-        let status = head.split_ascii_whitespace().nth(1).and_then(|status| status.parse().ok());
-        let status = status.ok_or_else(|| io::Error::from(io::ErrorKind::InvalidData))?;
-        Ok((status, head.to_owned(), body.to_owned()))
-    };
-    tokio::time::timeout(within, ask).await.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))?
+async fn ask(addr: SocketAddr, path: &str, timeout: Duration) -> io::Result<Response> {
+    let options = Options { ca: None, timeout, max_response_bytes: MAX_PAGE_BYTES, uses_proxy: false };
+    let client = Client::new(&format!("http://{addr}"), options).map_err(io::Error::other)?;
+    client.send(Method::GET, path, &[], "").await.map_err(io::Error::other)
 }
 
 /// Whether nobody listens for devices at an address: its machine says so. False also when nothing comes back in time, which

@@ -31,7 +31,7 @@ use tower::{Service, service_fn};
 
 use super::{OutboundError, allow::Rules, lookup, pinned::Pinned, proxy::Proxy};
 use crate::{
-    fetch::{add_authorities, trusting, with_roots},
+    client::{add_authorities, trusting, with_roots},
     tls::TlsError,
 };
 

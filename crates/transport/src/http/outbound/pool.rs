@@ -12,7 +12,7 @@ use std::{
 
 use bytes::Bytes;
 use futures_util::FutureExt;
-use http_body_util::{BodyExt, Full};
+use http_body_util::Full;
 use hyper::body::Incoming;
 use hyper_util::{
     client::legacy::{
@@ -214,7 +214,7 @@ impl Pools {
             futures_util::future::select_ok([first, second]).await.map(|(response, _)| response)
         };
         match timeout_at(deadline, attempts).await.map_err(|_| OutboundError::Timeout)? {
-            Ok(response) => Ok(read(response, deadline, max_bytes).await),
+            Ok(response) => Ok(Response::read(response, deadline, max_bytes).await),
             Err(Failure::Connect(error) | Failure::Closed(error) | Failure::GoAway(error)) => Err(error),
         }
     }
@@ -289,22 +289,4 @@ async fn expire(pools: Weak<Pools>, key: Key) {
             return;
         }
     }
-}
-
-/// The status is the result, also if the body breaks off.
-async fn read(response: http::Response<Incoming>, deadline: Instant, max_bytes: usize) -> Response {
-    let ((head, mut incoming), mut body) = (response.into_parts(), Vec::<u8>::new());
-    let is_truncated = loop {
-        let chunk = match timeout_at(deadline, incoming.frame()).await {
-            Ok(None) => break false,
-            Ok(Some(Ok(frame))) => frame.into_data().unwrap_or_default(),
-            Ok(Some(Err(_))) | Err(_) => break true,
-        };
-        let room = max_bytes - body.len();
-        body.extend_from_slice(&chunk[..chunk.len().min(room)]);
-        if chunk.len() > room {
-            break true;
-        }
-    };
-    Response { status: head.status.as_u16(), body, is_truncated, headers: head.headers }
 }
