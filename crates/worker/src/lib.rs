@@ -2,8 +2,10 @@
 
 #![forbid(unsafe_code)]
 
+mod attempt;
 mod consumer;
 mod runtime;
 
+pub use attempt::judge_attempt;
 pub use consumer::{Consumer, Lease, Progress, ShardFeed, retried};
 pub use runtime::{Runtime, RuntimeConfig};

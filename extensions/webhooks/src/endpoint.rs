@@ -12,16 +12,14 @@ use std::{
 use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
 use stentor_api::Cluster;
-use stentor_engine::webhook::{Cause, Failure, Health, MAX_FAILING, MAX_RETRY_AFTER_MS, settings::signing_secrets};
+use stentor_engine::webhook::{Failure, Health, MAX_FAILING, settings::signing_secrets};
 use stentor_proto::{
     ids::AppId,
     internal::WebhookEndpoint,
     v1::{DeliveryFilter, WebhookSettings},
 };
-use stentor_transport::{
-    outbound::{OutboundError, Request},
-    webhook::headers,
-};
+use stentor_transport::{outbound::Request, webhook::headers};
+use stentor_worker::judge_attempt;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::{Webhooks, metrics::Labels};
@@ -193,33 +191,25 @@ impl Endpoint {
         let headers = headers(id, now_ms, body.as_bytes(), &signing_secrets(&config.stored, now_ms));
         let timeout = Duration::from_millis(config.settings.timeout_ms().into());
         let request = Request { timeout, ..Request::post(config.settings.url(), headers, body) };
-        let failed = |error: String, retry_after_ms, cause| Sent::Failed(Failure { error, retry_after_ms, cause });
-        let (result, sent) = match Box::pin(self.cluster.services().outbound.send(request)).await {
-            Ok(response) if response.is_success() => ("delivered", Sent::Delivered),
-            Ok(response) if response.status == 410 => {
+        let sent = Box::pin(self.cluster.services().outbound.send(request)).await;
+        let (status, ended_ms) = (sent.as_ref().ok().map(|response| response.status), self.now_ms());
+        let (result, sent) = match judge_attempt(sent, ended_ms) {
+            (result, Ok(_)) => (result, Sent::Delivered),
+            _ if status == Some(410) => {
                 if self.mark_gone(Some(config.stored.resumed_ms)) {
                     let (app, webhook) = (self.app.as_str(), self.id.as_str());
                     tracing::warn!(event = "webhook_disabled", app, webhook, "the receiver answered 410");
                 }
                 ("gone", Sent::Gone)
             }
-            Ok(response) => {
-                let now_ms = self.now_ms();
-                let wait = response.retry_after(now_ms).unwrap_or_default();
-                let wait_ms = wait.as_millis().min(MAX_RETRY_AFTER_MS.into()) as u64;
-                if response.status == 429 {
-                    self.shared.hold_until_ms.fetch_max(now_ms + wait_ms, Relaxed);
+            (result, Err(failure)) => {
+                if status == Some(429) {
+                    self.shared.hold_until_ms.fetch_max(ended_ms + failure.retry_after_ms, Relaxed);
                 }
-                (
-                    "refused",
-                    failed(format!("HTTP status {}", response.status), wait_ms, Cause::of_status(response.status)),
-                )
+                (result, Sent::Failed(failure))
             }
-            Err(error @ OutboundError::Timeout) => ("timeout", failed(error.to_string(), 0, Cause::Unclear)),
-            Err(error @ OutboundError::Denied) => ("denied", failed(error.to_string(), 0, Cause::Receiver)),
-            Err(error) => ("unreachable", failed(error.to_string(), 0, Cause::Unclear)),
         };
-        self.shared.is_slow.store(self.now_ms() >= now_ms + SLOW_MS, Relaxed);
+        self.shared.is_slow.store(ended_ms >= now_ms + SLOW_MS, Relaxed);
         self.webhooks.metrics.count_request(result);
         sent
     }

@@ -17,10 +17,10 @@ use stentor_engine::{
 };
 use stentor_proto::{DESCRIPTORS, Message, internal::StoredBot, v1::BotUpdate};
 use stentor_transport::{
-    outbound::{Outbound, OutboundError, Request, Response},
+    outbound::{Outbound, Request, Response},
     webhook,
 };
-use stentor_worker::Lease;
+use stentor_worker::{Lease, judge_attempt};
 
 /// Many bots do their work before they respond.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -65,10 +65,10 @@ impl Receiver {
     /// Makes one attempt to deliver an update.
     pub(super) async fn send(&self, update: &BotUpdate) -> Result<(), Failure> {
         let Self { lease, metrics, stored, .. } = self;
-        let (Some(bot), Some(target)) = (&stored.bot, webhook_of(stored)) else { return Err(failure("no webhook", 0)) };
+        let (Some(bot), Some(target)) = (&stored.bot, webhook_of(stored)) else { return Err(failure("no webhook")) };
         if !target.telegram {
             let key = target.secret.strip_prefix("whsec_").and_then(|key| STANDARD.decode(key).ok());
-            let key = key.ok_or_else(|| failure("the secret is not a `whsec_` key", 0))?;
+            let key = key.ok_or_else(|| failure("the secret is not a `whsec_` key"))?;
             let body = native_body(update).ok_or_else(|| unclear("the update has no JSON form"))?;
             let id = request_id(lease.cluster.instance(), bot.number, update.number);
             let headers = webhook::headers(&id, lease.cluster.host().wall_ms(), body.as_bytes(), &[key.as_slice()]);
@@ -92,20 +92,10 @@ impl Receiver {
 
     async fn post(&self, request: Request) -> Result<Response, Failure> {
         let Self { lease, metrics, outbound, .. } = self;
-        let (result, sent) = match Box::pin(outbound.send(Request { timeout: TIMEOUT, ..request })).await {
-            Ok(response) if response.is_success() => ("delivered", Ok(response)),
-            Ok(response) => {
-                let wait = response.retry_after(lease.cluster.host().wall_ms()).unwrap_or_default();
-                let wait_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
-                let failure = failure(&format!("HTTP status {}", response.status), wait_ms);
-                ("refused", Err(Failure { cause: Cause::of_status(response.status), ..failure }))
-            }
-            Err(error @ OutboundError::Timeout) => ("timeout", Err(unclear(&error.to_string()))),
-            Err(error @ OutboundError::Denied) => ("denied", Err(failure(&error.to_string(), 0))),
-            Err(error) => ("unreachable", Err(unclear(&error.to_string()))),
-        };
+        let sent = Box::pin(outbound.send(Request { timeout: TIMEOUT, ..request })).await;
+        let (result, sent) = judge_attempt(sent, lease.cluster.host().wall_ms());
         metrics.requests.get_or_create(&[("result", result)]).inc();
-        sent
+        sent.map_err(|failure| Failure { error: short_error(&failure.error), ..failure })
     }
 }
 
@@ -124,13 +114,13 @@ async fn run_method(lease: &Lease, stored: &StoredBot, response: Response) -> bo
             .is_ok()
 }
 
-fn failure(error: &str, retry_after_ms: u64) -> Failure {
-    Failure { error: short_error(error), retry_after_ms, cause: Cause::Receiver }
+fn failure(error: &str) -> Failure {
+    Failure { error: short_error(error), retry_after_ms: 0, cause: Cause::Receiver }
 }
 
 /// A failure that the update may have caused.
 fn unclear(error: &str) -> Failure {
-    Failure { cause: Cause::Unclear, ..failure(error, 0) }
+    Failure { cause: Cause::Unclear, ..failure(error) }
 }
 
 /// Its `data` is the update in the JSON of the API.
