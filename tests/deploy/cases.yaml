@@ -380,11 +380,6 @@ upgrades:
         status: { readyReplicas: 3 }
     has: ["--record=demo-stentor-broker-volumes"]
     lacks: ["[bootstrap]"]
-  an image of 0.2 gets none of the new commands:
-    values: { image: { tag: 0.2.0 } }
-    cluster: []
-    has: ["[bootstrap]"]
-    lacks: ["bootstrap.toml", "demo-stentor-ports", "isolate_apps"]
   the same ports need no Job:
     values: {}
     cluster: &service
@@ -400,10 +395,6 @@ upgrades:
     values: { gateway: { service: { port: 8443 } } }
     cluster: *service
     has: ["helm.sh/hook: pre-upgrade,post-upgrade,pre-rollback,post-rollback"]
-  an image of 0.2 cannot:
-    values: { image: { tag: 0.2.0 }, gateway: { service: { port: 8443 } } }
-    cluster: *service
-    says: "needs an image of 0.3.0 or newer"
   a Job restores the port that an earlier upgrade lost:
     values: {}
     cluster:
@@ -474,28 +465,20 @@ wrong:
   - { values: { broker: { replica: 5 } }, says: "additional properties 'replica' not allowed" }
   - { values: { broker: { settings: { store: { cache_byte: 5 } } } }, says: "additional properties 'cache_byte' not allowed" }
   - { values: { gateway: { service: { type: Loadbalancer } } }, says: "value must be one of" }
+  - { values: { region: null }, says: "missing property 'region'" }
   - { values: { image: { tag: 1.10 } }, says: "want string" }
   - { values: { apps: [{ name: a }] }, says: "oneOf" }
   - { values: { apps: [{ name: a, keys: { k: "-----BEGIN PRIVATE KEY-----" } }] }, says: "does not match pattern" }
-  - { values: { image: { tag: 0.2.0 }, apps: [{ name: a, issuer: "https://a.example" }] }, says: "need an image of 0.3.0" }
-  - { values: { image: { tag: 0.2.0 }, gateway: { settings: { trusted_proxies: [10.0.0.1] } } }, says: "need an image of 0.3.0" }
-  - { values: { image: { tag: 0.2.0 }, gateway: { settings: { pages: { oidc: { issuer: "https://a", client_id: b } } } } }, says: "needs an image of 0.3.0" }
-  - { values: { image: { tag: 0.2.0 }, search: { enabled: true } }, says: "search needs an image of 0.3.0" }
   - { values: { search: { enabled: true, replicas: 2 } }, says: "needs search.opensearch.url" }
-  - { values: { image: { tag: 0.2.0 }, worker: { replicas: 1 } }, says: "workers need an image of 0.3.0" }
-  - { values: { image: { tag: 0.2.0 }, outbound: { allow: [a.svc] } }, says: "outbound needs an image of 0.3.0" }
-  - { values: { image: { tag: 0.2.0 }, files: { enabled: true } }, says: "need an image of 0.3.0" }
   - { values: { files: { enabled: true, persistence: { accessMode: ReadWriteOnce } } }, says: "needs gateway.replicas=1" }
   - { values: { files: { enabled: true, url: /tmp/files } }, says: "does not match pattern" }
   - { values: { files: { enabled: true }, gateway: { settings: { files: { store: /a } } } }, says: "files.enabled sets the store" }
-  - { values: { image: { tag: 0.2.0 }, calls: { stunUrls: ["stun:a"] } }, says: "calls need an image of 0.3.0" }
   - { values: { calls: { turnUrls: ["turn://a"], turnSecret: a } }, says: "does not match pattern" }
   - { values: { calls: { turnUrls: ["turn:a"] } }, says: "need calls.turnSecret" }
   - { values: { calls: { relayOnly: true } }, says: "need calls.turnUrls or calls.coturn" }
   - { values: { calls: { turnSecret: a, coturn: { enabled: true } } }, says: "needs calls.coturn.host" }
   - { values: { calls: { turnSecret: a, coturn: { enabled: true, host: a, tlsSecret: a, service: { port: 443 } } } }, says: "must differ" }
   - { values: { calls: { livekit: { url: "wss://a" } } }, says: "needs url, key and secret" }
-  - { values: { image: { tag: 0.2.0 }, xmpp: { enabled: true, domains: { a: b } } }, says: "xmpp needs an image of 0.3.0" }
   - { values: { xmpp: { enabled: true } }, says: "needs xmpp.domains" }
   - { values: { xmpp: { enabled: true, domains: { Chat.Example: a } } }, says: "does not match pattern" }
   - { values: { xmpp: { enabled: true, domains: { a: b }, service: { tlsPort: 5222 } } }, says: "port and tlsPort must differ" }
@@ -513,7 +496,6 @@ wrong:
   - { values: { region: { name: eu west } }, says: "does not match pattern" }
   - { values: { region: { name: us, seeds: [eu.example] } }, says: "does not match pattern" }
   - { values: { region: { seeds: ["eu.example:7411"] } }, says: "need region.name" }
-  - { values: { image: { tag: 0.2.0 }, region: { name: eu } }, says: "region.name needs an image later than 0.3.0" }
   - { values: { region: { name: us, seeds: ["demo-stentor-broker-0.eu.example:7411"] } }, says: "each release needs its own name" }
   - { values: { <<: *joins, cluster: { founded: false } }, says: "region.seeds joins one" }
   - { values: { region: *us }, says: "name its Secret in certificates.authoritySecret" }

@@ -15,7 +15,7 @@ from typing import Any
 
 ROOT = Path(__file__).resolve().parents[2]
 CHART = ROOT / "deploy/helm/stentor"
-RELEASED_COMMIT = "cac3629"
+RELEASED_COMMIT = "8316c18f"
 RELEASE = "chat"
 NAME = f"{RELEASE}-stentor"
 WITHIN_S = 600

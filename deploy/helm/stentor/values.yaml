@@ -6,7 +6,7 @@ gitOps: false # for `helm template` with server-side apply: no hooks, and object
 image:
   repository: stentor
   tag: "" # the chart's appVersion
-  digest: "" # sha256:…; counts instead of the tag; for an image before 0.3.0, set the tag too
+  digest: "" # sha256:…; counts instead of the tag
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
@@ -24,7 +24,7 @@ cluster:
   isolateApps: true # only the operator administers the cluster
   peopleRates: true # user tokens have the rates of the preset for people
 
-# One release per region forms one cluster. Needs an image later than 0.3.0.
+# One release per region forms one cluster.
 region:
   name: "" # 1 to 63 letters, digits, `-`, `_` or `.`
   # HOST:7411 of brokers in all other regions. With any, the release joins their cluster and never creates one, so `cluster` and
@@ -72,7 +72,7 @@ apps: []
 broker:
   replicas: 3
   # Brokers that create the cluster: 3, or fewer if the first install has fewer. It never changes after that. Set it where Helm
-  # cannot ask the cluster, and for volumes of an earlier release.
+  # cannot ask the cluster, and for volumes that an uninstalled release has left.
   founders: null
   # Removes brokers from the cluster before a scale-in: `auto` when Helm finds more of them than wanted, `always` on each
   # upgrade (where Helm cannot ask), `never`.
@@ -85,7 +85,7 @@ broker:
     storageClass: "" # the cluster's default
     annotations: {}
   logPersistence: # a second, fast volume for the Raft log, so that history can be on a cheaper one
-    enabled: false # fixed at the first install; needs an image later than 0.3.0
+    enabled: false # fixed at the first install
     size: 16Gi
     storageClass: "" # the cluster's default
     annotations: {}

@@ -1,22 +1,15 @@
-{{/* `calls.coturn` with its defaults, as JSON; empty unless it is enabled. `helm upgrade --reuse-values` does not read values.yaml. */}}
+{{/* `calls.coturn` as JSON; empty unless it is enabled. */}}
 {{- define "stentor.coturn" -}}
-{{- $coturn := deepCopy (dig "coturn" dict (.Values.calls | default dict)) -}}
-{{- if not $coturn.enabled -}}
-{}
-{{- else -}}
-{{- if not $coturn.host -}}
+{{- $coturn := .Values.calls.coturn -}}
+{{- if and $coturn.enabled (not $coturn.host) -}}
 {{- fail "calls.coturn.enabled needs calls.coturn.host, the name or IPv4 address at which devices reach its Service" -}}
 {{- end -}}
-{{- $service := dict "type" "LoadBalancer" "port" 3478 "tlsPort" 443 -}}
-{{- $resources := dict "requests" (dict "cpu" "100m" "memory" "64Mi") "limits" (dict "memory" "512Mi") -}}
-{{- $_ := set $coturn "resources" ($coturn.resources | default $resources) -}}
-{{- toJson (merge $coturn (dict "image" "coturn/coturn:4.6.3" "service" $service)) -}}
-{{- end -}}
+{{- if $coturn.enabled -}}{{ toJson $coturn }}{{- else -}}{}{{- end -}}
 {{- end }}
 
 {{/* The section [calls] of brokers and gateways, as dotted keys. */}}
 {{- define "stentor.callKeys" -}}
-{{- $calls := .Values.calls | default dict -}}
+{{- $calls := .Values.calls -}}
 {{- $stun := $calls.stunUrls | default list -}}
 {{- $turn := $calls.turnUrls | default list -}}
 {{- with include "stentor.coturn" . | fromJson -}}
@@ -34,23 +27,19 @@
 {{- else if or $calls.relayOnly $calls.turnSecret -}}
 {{- fail "calls.relayOnly and calls.turnSecret need calls.turnUrls or calls.coturn" -}}
 {{- end -}}
-{{- $livekit := $calls.livekit | default dict -}}
+{{- $livekit := $calls.livekit -}}
 {{- if and $livekit.url $livekit.key $livekit.secret -}}
 {{- $keys = merge $keys (dict "livekit_url" $livekit.url "livekit_key" $livekit.key "livekit_secret_file" "/etc/stentor/livekit/secret") -}}
 {{- with $livekit.apiUrl -}}{{- $_ := set $keys "livekit_api_url" . -}}{{- end -}}
 {{- else if or $livekit.url $livekit.apiUrl $livekit.key $livekit.secret -}}
 {{- fail "calls.livekit needs url, key and secret" -}}
 {{- end -}}
-{{- if and $keys (not (include "stentor.hasCommands" .)) -}}
-{{- fail "calls need an image of 0.3.0 or later: an older node would not start" -}}
-{{- end -}}
 {{- include "stentor.toml" (dict "prefix" "calls." "values" $keys) -}}
 {{- end }}
 
 {{/* Further items for the `volumes` of brokers and gateways, and for their `volumeMounts`. */}}
 {{- define "stentor.callVolumes" -}}
-{{- $calls := .Values.calls | default dict -}}
-{{- range $name, $secret := dict "turn" $calls.turnSecret "livekit" (dig "livekit" "secret" "" $calls) }}
+{{- range $name, $secret := dict "turn" .Values.calls.turnSecret "livekit" .Values.calls.livekit.secret }}
 {{- if $secret }}
 - { name: {{ $name }}, secret: { secretName: {{ quote $secret }}, defaultMode: 0440 } }
 {{- end }}

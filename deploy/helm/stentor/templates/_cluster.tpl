@@ -35,7 +35,7 @@
 {{- range dig "spec" "initContainers" list $pod -}}
 {{- if and $founded (eq .name "bootstrap") -}}{{- $guarded = true -}}{{- end -}}
 {{- end -}}
-{{- if and $guarded (include "stentor.hasCommands" .) -}}true{{- end -}}
+{{- if $guarded -}}true{{- end -}}
 {{- end }}
 
 {{/* Whether brokers leave with this upgrade: "true" or "". */}}
@@ -77,7 +77,7 @@ zone_file = "/run/stentor/zone"
 {{- else if .Values.zone.name }}
 zone = {{ .Values.zone.name | toJson }}
 {{- end }}
-{{- with (include "stentor.region" . | fromJson).name }}
+{{- with .Values.region.name }}
 region = {{ toJson . }}
 {{- end }}
 {{- end }}
@@ -92,12 +92,12 @@ app-{{ sha256sum . | trunc 10 }}
 {{- $name := printf "%s-broker" (include "stentor.fullname" .) -}}
 {{- $domain := include "stentor.peerDomain" . -}}
 data_dir = "/var/lib/stentor"
-{{- if (.Values.broker.logPersistence | default dict).enabled }}
+{{- if .Values.broker.logPersistence.enabled }}
 log_dir = "/var/lib/stentor-log"
 {{- end }}
 http_listen = "[::]:7490"
 {{- include "stentor.locationKeys" . }}
-{{- with (include "stentor.region" . | fromJson).seeds }}
+{{- with .Values.region.seeds }}
 {{- /* Its own brokers too, for the time when the other regions are lost. */}}
 seeds = {{ concat . (include "stentor.ownSeeds" $ | fromJsonArray) | toJson }}
 {{- end }}
@@ -114,9 +114,6 @@ key = "/etc/stentor/tls/tls.key"
 app = "operator"
 keys = "/etc/stentor/operator/operator.pub"
 {{- range .Values.apps }}
-{{- if and (omit . "name" "keys" "url") (not (include "stentor.hasCommands" $)) }}
-{{- fail (printf "the token rules of the app %s need an image of 0.3.0 or later: an older broker would not start" .name) }}
-{{- end }}
 
 [[apps]]
 app = {{ toJson .name }}
@@ -148,10 +145,7 @@ http_listen = "[::]:7490"
 {{- include "stentor.outboundKeys" . }}
 {{- include "stentor.callKeys" . }}
 {{- $ownWorker := dig "worker" dict (.Values.gateway.settings | default dict) }}
-{{- if and $ownWorker (not (include "stentor.hasCommands" .)) }}
-{{- fail "gateway.settings.worker needs an image of 0.3.0 or later: an older gateway would not start" }}
-{{- end }}
-{{- if and (include "stentor.worker" . | fromJson).replicas (not (hasKey $ownWorker "enabled")) }}
+{{- if and .Values.worker.replicas (not (hasKey $ownWorker "enabled")) }}
 worker.enabled = false
 {{- end }}
 {{- with (include "stentor.files" . | fromJson).store }}

@@ -1,16 +1,16 @@
 {{/* Whether a proxy that ends TLS stands before the gateways: "true" or "". */}}
 {{- define "stentor.hasProxy" -}}
-{{- if or (.Values.ingress | default dict).enabled (dig "http" "parentRefs" list (.Values.gatewayApi | default dict)) -}}true{{- end -}}
+{{- if or .Values.ingress.enabled .Values.gatewayApi.http.parentRefs -}}true{{- end -}}
 {{- end }}
 
 {{/* Whether TCP from outside can arrive unchanged from a private address: "true" or "". If that address were trusted, any
      client could forge a PROXY header. */}}
 {{- define "stentor.hidesClients" -}}
-{{- $hides := dig "tls" "parentRefs" list (.Values.gatewayApi | default dict) -}}
+{{- $hides := .Values.gatewayApi.tls.parentRefs -}}
 {{- $services := list .Values.gateway.service -}}
 {{- with include "stentor.xmpp" . | fromJson -}}{{- if .listeners -}}{{- $services = append $services .service -}}{{- end -}}{{- end -}}
 {{- range $services -}}
-{{- if and (ne (.type | default "ClusterIP") "ClusterIP") (ne (.externalTrafficPolicy | default "") "Local") -}}{{- $hides = true -}}{{- end -}}
+{{- if and (ne .type "ClusterIP") (ne (.externalTrafficPolicy | default "") "Local") -}}{{- $hides = true -}}{{- end -}}
 {{- end -}}
 {{- if $hides -}}true{{- end -}}
 {{- end }}
@@ -19,7 +19,7 @@
 {{- define "stentor.pageOrigins" -}}
 {{- $gateway := .Values.gateway -}}
 {{- $service := $gateway.service -}}
-{{- $hasRoute := or (include "stentor.hasProxy" .) (dig "tls" "parentRefs" list (.Values.gatewayApi | default dict)) -}}
+{{- $hasRoute := or (include "stentor.hasProxy" .) .Values.gatewayApi.tls.parentRefs -}}
 {{- $ports := list (and $hasRoute 443) (and (eq $service.type "LoadBalancer") $service.port) (and (ne $service.type "ClusterIP") $service.nodePort) $gateway.hostPort -}}
 {{- $origins := list -}}
 {{- range $host := $gateway.hostnames -}}
@@ -39,7 +39,7 @@
 {{- with and .Values.gateway.address (include "stentor.pageOrigins" . | fromJsonArray) -}}
 {{- $_ := set $settings "origins" (concat ($settings.origins | default list) . | uniq) -}}
 {{- end -}}
-{{- if and (include "stentor.hasProxy" .) (include "stentor.hasCommands" .) (not (hasKey $settings "trusted_proxies")) (not (include "stentor.hidesClients" .)) -}}
+{{- if and (include "stentor.hasProxy" .) (not (hasKey $settings "trusted_proxies")) (not (include "stentor.hidesClients" .)) -}}
 {{- $_ := set $settings "trusted_proxies" (list "10.0.0.0/8" "172.16.0.0/12" "192.168.0.0/16" "100.64.0.0/10" "fc00::/7") -}}
 {{- end -}}
 {{- toJson $settings -}}

@@ -58,11 +58,6 @@ annotations:
 {{- end -}}
 {{- end }}
 
-{{/* Whether the image has `kubernetes bootstrap` and `kubernetes service`: "true" or "". */}}
-{{- define "stentor.hasCommands" -}}
-{{- if not (regexMatch "^v?0\\.[12]\\." (.Values.image.tag | default "")) -}}true{{- end -}}
-{{- end }}
-
 {{/* gateway.hostnames without IP addresses, which routes do not take: a JSON list. */}}
 {{- define "stentor.routeHosts" -}}
 {{- $hosts := list -}}
@@ -111,7 +106,7 @@ annotations:
 {{- $hosts = concat $hosts (list $service (printf "%s.%s" $service .Release.Namespace) (printf "%s.%s.svc" $service .Release.Namespace)) -}}
 {{- $brokers := include "stentor.brokerDomain" . -}}
 {{- $hosts = concat $hosts (list (include "stentor.gatewayDomain" .) $brokers (printf "*.%s" $brokers)) .Values.gateway.hostnames -}}
-{{- with (include "stentor.region" . | fromJson).domain -}}{{- $hosts = append $hosts (printf "*.%s" .) -}}{{- end -}}
+{{- with .Values.region.domain -}}{{- $hosts = append $hosts (printf "*.%s" .) -}}{{- end -}}
 {{- range $domain, $_ := (include "stentor.xmpp" . | fromJson).domains -}}
 {{- if not (has $domain $hosts) -}}{{- $hosts = append $hosts $domain -}}{{- end -}}
 {{- end -}}

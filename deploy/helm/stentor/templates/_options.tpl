@@ -1,9 +1,8 @@
-{{/* What the operator may set for any pod. Each helper takes: root; optional: values, the component's part of the values.
-     Defaults are here and not in values.yaml, which `helm upgrade --reuse-values` does not read. */}}
+{{/* What the operator may set for any pod. Each helper takes: root; optional: values, the component's part of the values. */}}
 
 {{/* `pods` combined with the component's keys, as JSON: lists are joined, and the component's map entries win. */}}
 {{- define "stentor.podOptions" -}}
-{{- $all := (.root | default .).Values.pods | default dict -}}
+{{- $all := (.root | default .).Values.pods -}}
 {{- $own := .values | default dict -}}
 {{- $options := dict -}}
 {{- range list "tolerations" "extraVolumes" "extraVolumeMounts" -}}
@@ -19,7 +18,7 @@
 {{- range list "affinity" "priorityClassName" -}}
 {{- $_ := set $options . (get $own . | default (get $all .)) -}}
 {{- end -}}
-{{- $_ := set $options "fixedUser" (dig "fixedUser" true $all) -}}
+{{- $_ := set $options "fixedUser" $all.fixedUser -}}
 {{- toJson $options -}}
 {{- end }}
 

@@ -16,7 +16,7 @@ topologySpreadConstraints:
     whenUnsatisfiable: ScheduleAnyway
     {{- else if eq .component "broker" }}
     whenUnsatisfiable: DoNotSchedule
-    minDomains: {{ .root.Values.zone.count | default 3 | int }} # or one zone with all brokers would count as even
+    minDomains: {{ int .root.Values.zone.count }} # or one zone with all brokers would count as even
     {{- else }}
     whenUnsatisfiable: DoNotSchedule
     nodeTaintsPolicy: Honor # the gateways of a failed zone start in the others

@@ -1,17 +1,11 @@
-{{/* `region` with its defaults, as JSON. `helm upgrade --reuse-values` does not read values.yaml. */}}
-{{- define "stentor.region" -}}
-{{- $values := .Values.region | default dict -}}
-{{- toJson (dict "name" ($values.name | default "") "seeds" ($values.seeds | default list) "domain" ($values.domain | default "")) -}}
-{{- end }}
-
 {{/* Whether the cluster gives this release's brokers their numbers, and they never create one: "true" or "". */}}
 {{- define "stentor.joins" -}}
-{{- if (include "stentor.region" . | fromJson).seeds -}}true{{- end -}}
+{{- if .Values.region.seeds -}}true{{- end -}}
 {{- end }}
 
 {{/* The domain below which all nodes reach the brokers by their pods' names. */}}
 {{- define "stentor.peerDomain" -}}
-{{ (include "stentor.region" . | fromJson).domain | default (include "stentor.brokerDomain" .) }}
+{{ .Values.region.domain | default (include "stentor.brokerDomain" .) }}
 {{- end }}
 
 {{/* The peer addresses of the release's first brokers: a JSON list. */}}
@@ -26,7 +20,7 @@
 {{/* `seeds` of gateways and workers in a release that joins, which does not know its brokers' numbers. It must stand before
      any table. */}}
 {{- define "stentor.seedsKey" -}}
-{{- with (include "stentor.region" . | fromJson).seeds }}
+{{- with .Values.region.seeds }}
 seeds = {{ concat (include "stentor.ownSeeds" $ | fromJsonArray) . | toJson }}
 {{- end }}
 {{- end }}
@@ -46,20 +40,17 @@ peer_addr = {{ toJson $address }}
 
 {{/* A device that connects ends its older connection, so each region's canary is another user: a JSON list of arguments. */}}
 {{- define "stentor.canaryUser" -}}
-{{- with (include "stentor.region" . | fromJson).name -}}{{ toJson (list "--user" (printf "canary-%s" .)) }}{{- else -}}[]{{- end -}}
+{{- with .Values.region.name -}}{{ toJson (list "--user" (printf "canary-%s" .)) }}{{- else -}}[]{{- end -}}
 {{- end }}
 
 {{/* Refuses values with which the release would stay apart from the other regions, or take their brokers' places. */}}
 {{- define "stentor.checkRegion" -}}
-{{- $region := include "stentor.region" . | fromJson -}}
+{{- $region := .Values.region -}}
 {{- $brokers := printf "%s-broker" (include "stentor.fullname" .) -}}
 {{- $certificates := .Values.certificates -}}
 {{- $creates := and (kindIs "bool" .Values.cluster.founded) (not .Values.cluster.founded) -}}
 {{- if and (or $region.seeds $region.domain) (not $region.name) -}}
 {{- fail "region.seeds and region.domain need region.name" -}}
-{{- end -}}
-{{- if and $region.name (not (include "stentor.hasCommands" .)) -}}
-{{- fail "region.name needs an image later than 0.3.0: an older node would not start" -}}
 {{- end -}}
 {{- if and $certificates.authoritySecret (ne $certificates.source "chart") -}}
 {{- fail "certificates.authoritySecret needs certificates.source=chart" -}}
@@ -85,7 +76,7 @@ peer_addr = {{ toJson $address }}
 {{- if and .Values.networkPolicy.enabled (not .Values.networkPolicy.regionsFrom) -}}
 {{- fail "region.seeds needs networkPolicy.regionsFrom: the network policies would keep the other regions out" -}}
 {{- end -}}
-{{- if and (include "stentor.files" . | fromJson).claim (not (dig "persistence" "claim" "" .Values.files)) -}}
+{{- if and (include "stentor.files" . | fromJson).claim (not .Values.files.persistence.claim) -}}
 {{- fail "all regions share the files, and a new volume would serve only this one: set files.url, or files.persistence.claim" -}}
 {{- end -}}
 {{- else if not $creates -}}

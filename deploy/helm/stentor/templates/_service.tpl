@@ -34,13 +34,6 @@
      to one protocol only. A container with another name is replaced as a whole, so XMPP ports are in the name too. */}}
 {{- define "stentor.gatewayContainer" -}}
 {{- $name := "gateway" -}}
-{{- $live := lookup "apps/v1" "Deployment" .Release.Namespace (printf "%s-gateway" (include "stentor.fullname" .)) | default dict -}}
-{{- /* The chart 0.2 had this name also with a hostPort. */ -}}
-{{- range $container := dig "spec" "template" "spec" "containers" list $live -}}
-{{- range $container.ports -}}
-{{- if and .hostPort (eq $container.name "gateway") -}}{{- $name = "gateway-0" -}}{{- end -}}
-{{- end -}}
-{{- end -}}
 {{- with .Values.gateway.hostPort -}}{{- $name = printf "gateway-%d" (int .) -}}{{- end -}}
 {{- range (include "stentor.xmpp" . | fromJson).listeners -}}{{- $name = printf "%s-%d" $name (int .containerPort) -}}{{- end -}}
 {{- $name -}}

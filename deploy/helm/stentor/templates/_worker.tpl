@@ -1,24 +1,9 @@
-{{/* `worker` with its defaults, as JSON. They are here too because `helm upgrade --reuse-values` does not read values.yaml. */}}
-{{- define "stentor.worker" -}}
-{{- $worker := deepCopy (.Values.worker | default dict) -}}
-{{- $_ := set $worker "replicas" ($worker.replicas | default 0) -}}
-{{- $resources := dict "requests" (dict "cpu" "100m" "memory" "128Mi") "limits" (dict "memory" "512Mi") -}}
-{{- $_ := set $worker "resources" ($worker.resources | default $resources) -}}
-{{- if and $worker.replicas (not (include "stentor.hasCommands" .)) -}}
-{{- fail "workers need an image of 0.3.0 or later" -}}
-{{- end -}}
-{{- toJson $worker -}}
-{{- end }}
-
 {{/* The section [outbound], which all nodes share. Without values it is empty, so that no pod restarts for it. */}}
 {{- define "stentor.outboundKeys" -}}
-{{- $values := .Values.outbound | default dict -}}
+{{- $values := .Values.outbound -}}
 {{- $keys := dict -}}
 {{- range $key, $value := dict "allow" $values.allow "allow_for_users" $values.allowForUsers "ca" $values.ca "proxy" $values.proxy "no_proxy" $values.noProxy "proxy_resolves" $values.proxyResolves -}}
 {{- if $value -}}{{- $_ := set $keys $key $value -}}{{- end -}}
-{{- end -}}
-{{- if and $keys (not (include "stentor.hasCommands" .)) -}}
-{{- fail "outbound needs an image of 0.3.0 or later: an older node would not start" -}}
 {{- end -}}
 {{- include "stentor.toml" (dict "prefix" "outbound." "values" $keys) -}}
 {{- end }}

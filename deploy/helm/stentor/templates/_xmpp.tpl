@@ -1,12 +1,11 @@
-{{/* `xmpp` with its defaults, as JSON; empty while it is off. `listeners` has an entry for each port that is on. */}}
+{{/* `xmpp` as JSON; empty while it is off. `listeners` has an entry for each port that is on. */}}
 {{- define "stentor.xmpp" -}}
-{{- $xmpp := .Values.xmpp | default dict -}}
+{{- $xmpp := .Values.xmpp -}}
 {{- if $xmpp.enabled -}}
-{{- if not (include "stentor.hasCommands" .) -}}{{- fail "xmpp needs an image of 0.3.0 or later: an older gateway would not start" -}}{{- end -}}
 {{- if not $xmpp.domains -}}{{- fail "xmpp.enabled needs xmpp.domains, such as { chat.example: my-app }" -}}{{- end -}}
-{{- $service := $xmpp.service | default dict -}}
-{{- $starttls := dict "name" "xmpp" "key" "listen" "containerPort" 5222 "port" (dig "port" 5222 $service) "nodePort" $service.nodePort -}}
-{{- $tls := dict "name" "xmpp-tls" "key" "tls_listen" "containerPort" 5223 "port" (dig "tlsPort" 5223 $service) "nodePort" $service.tlsNodePort -}}
+{{- $service := $xmpp.service -}}
+{{- $starttls := dict "name" "xmpp" "key" "listen" "containerPort" 5222 "port" $service.port "nodePort" $service.nodePort -}}
+{{- $tls := dict "name" "xmpp-tls" "key" "tls_listen" "containerPort" 5223 "port" $service.tlsPort "nodePort" $service.tlsNodePort -}}
 {{- $listeners := list -}}
 {{- range list $starttls $tls -}}{{- if .port -}}{{- $listeners = append $listeners . -}}{{- end -}}{{- end -}}
 {{- if and $tls.port (eq (int $tls.port) (int $starttls.port)) -}}{{- fail "xmpp.service.port and tlsPort must differ" -}}{{- end -}}
@@ -22,11 +21,10 @@
 {{- $gateway := .Values.gateway -}}
 {{- $host := "" -}}
 {{- range include "stentor.routeHosts" . | fromJsonArray -}}{{- if not (or $host (contains "*" .)) -}}{{- $host = . -}}{{- end -}}{{- end -}}
-{{- $api := .Values.gatewayApi | default dict -}}
 {{- $port := $gateway.service.port -}}
 {{- if not $host -}}
 {{- $host = include "stentor.gatewayDomain" . -}}
-{{- else if or (include "stentor.hasProxy" .) (dig "tls" "parentRefs" list $api) -}}
+{{- else if or (include "stentor.hasProxy" .) .Values.gatewayApi.tls.parentRefs -}}
 {{- $port = 443 -}}
 {{- else if ne $gateway.service.type "LoadBalancer" -}}
 {{- $port = $gateway.hostPort | default (and (eq $gateway.service.type "NodePort") $gateway.service.nodePort) | default $port -}}

@@ -17,9 +17,6 @@
 {{- $volumes = append $volumes (dict "name" "backup" "persistentVolumeClaim" (dict "claimName" .)) }}
 {{- end }}
 {{- $env := list }}
-{{- if and $backup.encryptionSecret (not (include "stentor.hasCommands" $)) }}
-{{- fail "backup.encryptionSecret needs an image of 0.3.0 or later: an older one would write unencrypted backups" }}
-{{- end }}
 {{- with $backup.encryptionSecret }}
 {{- $env = list (dict "name" "STENTOR_BACKUP_KEY_FILE" "value" "/etc/stentor/backup/backup.key") }}
 {{- $mounts = append $mounts (dict "name" "backup-key" "mountPath" "/etc/stentor/backup" "readOnly" true) }}

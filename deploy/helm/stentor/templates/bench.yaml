@@ -1,5 +1,4 @@
-{{- /* Defaults are here too, since `helm upgrade --reuse-values` does not read values.yaml. */}}
-{{- $bench := .Values.bench | default dict }}
+{{- $bench := .Values.bench }}
 {{- if $bench.enabled }}
 {{- $name := printf "%s-bench" (include "stentor.fullname" .) }}
 {{- $suffix := printf "%s.svc.%s" .Release.Namespace .Values.clusterDomain }}
@@ -8,17 +7,17 @@
 {{- range list "bench" "bench-worker" "broker" "gateway" "search" "worker" }}
 {{- $_ := set $of . (merge (dict "app.kubernetes.io/component" .) $selector) }}
 {{- end }}
-{{- $workers := dig "workers" 2 $bench | int }}
-{{- $wait := printf "%ds" (dig "waitSeconds" 300 $bench | int) }}
+{{- $workers := int $bench.workers }}
+{{- $wait := printf "%ds" (int $bench.waitSeconds) }}
 {{- $server := list "--server" (printf "%s-gateways.%s:7443" $name $suffix) }}
 {{- $metrics := printf "%s:7490,%s-gateways.%s:7490" (include "stentor.brokerDomain" .) $name $suffix }}
 {{- $extensions := list }}
-{{- if include "stentor.search" . | fromJson }}{{ $extensions = append $extensions "search" }}{{ end }}
-{{- if (include "stentor.worker" . | fromJson).replicas }}{{ $extensions = append $extensions "worker" }}{{ end }}
+{{- if .Values.search.enabled }}{{ $extensions = append $extensions "search" }}{{ end }}
+{{- if .Values.worker.replicas }}{{ $extensions = append $extensions "worker" }}{{ end }}
 {{- range $extensions }}{{ $metrics = printf "%s,%s-of-%s.%s:7490" $metrics $name . $suffix }}{{ end }}
 {{- $args := list "bench" }}
 {{- /* toString would write a million as 1e+06. */}}
-{{- range $bench.args | default (list "send") }}{{ $args = append $args (ternary . (toJson .) (kindIs "string" .)) }}{{ end }}
+{{- range $bench.args }}{{ $args = append $args (ternary . (toJson .) (kindIs "string" .)) }}{{ end }}
 {{- $args = concat $args $server (list "--metrics" $metrics) }}
 {{- if $bench.json }}{{ $args = append $args "--json" }}{{ end }}
 {{- $jobs := dict }}
@@ -76,7 +75,6 @@ spec:
 {{- $volumes := list (dict "name" "client" "projected" (dict "sources" (list (dict "secret" $ca) (dict "secret" $key)))) }}
 {{- $volumes = append $volumes (dict "name" "scratch" "emptyDir" (dict "sizeLimit" "16Mi")) }}
 {{- $mounts := list (dict "name" "client" "mountPath" "/etc/stentor/client" "readOnly" true) (dict "name" "scratch" "mountPath" "/tmp") }}
-{{- $resources := $bench.resources | default (dict "requests" (dict "cpu" "100m" "memory" "128Mi") "limits" (dict "memory" "2Gi")) }}
 {{- range $component, $jobArgs := $jobs }}
 {{- $isWorker := eq $component "bench-worker" }}
 {{- $job := ternary (printf "%s-worker" $name) $name $isWorker }}
@@ -87,7 +85,7 @@ metadata:
   {{- include "stentor.metadata" (dict "root" $ "component" "bench" "name" $job) | nindent 2 }}
 spec:
   backoffLimit: 0 # a second attempt would put the cluster under load again
-  activeDeadlineSeconds: {{ dig "deadlineSeconds" 3600 $bench | int }}
+  activeDeadlineSeconds: {{ int $bench.deadlineSeconds }}
   {{- if $isWorker }}
   completionMode: Indexed
   completions: {{ $workers }}
@@ -97,7 +95,7 @@ spec:
     metadata:
       {{- include "stentor.podMetadata" (dict "root" $ "values" $bench "component" $component) | nindent 6 }}
     spec:
-      {{- $pod := dict "root" $ "values" $bench "name" $component "args" $jobArgs "alone" true "resources" $resources "env" $env "mounts" $mounts "volumes" $volumes }}
+      {{- $pod := dict "root" $ "values" $bench "name" $component "args" $jobArgs "alone" true "resources" $bench.resources "env" $env "mounts" $mounts "volumes" $volumes }}
       {{- if $isWorker }}
       {{- $_ := set $pod "container" (dict "ports" (list (dict "name" "worker" "containerPort" 7600))) }}
       subdomain: {{ $job }}
@@ -108,7 +106,7 @@ spec:
           labelSelector:
             matchLabels: {{ get $of $component | toJson }}
       {{- else }}
-      terminationGracePeriodSeconds: {{ dig "cleanupSeconds" 600 $bench | int }}
+      terminationGracePeriodSeconds: {{ int $bench.cleanupSeconds }}
       {{- end }}
       {{- include "stentor.client" $pod | nindent 6 }}
 {{- end }}

@@ -9,7 +9,7 @@
 {{- $pod := dict "root" . "values" .Values.broker "component" "broker" }}
 {{- $guarded := include "stentor.guarded" . }}
 {{- $hasInit := or $guarded .Values.zone.fromNode }}
-{{- $log := .Values.broker.logPersistence | default dict }}
+{{- $log := .Values.broker.logPersistence }}
 {{- /* The ConfigMap outlives the StatefulSet while the volumes are enlarged. */}}
 {{- with dig "data" "broker.toml" "" (lookup "v1" "ConfigMap" .Release.Namespace $name | default dict) }}
 {{- if ne (contains "\nlog_dir = " .) (not (empty $log.enabled)) }}
@@ -17,7 +17,7 @@
 {{- end }}
 {{- end }}
 {{- include "stentor.requireReady" . }}
-{{- if and .Values.zone.required (not .Values.zone.fromNode) (gt (int .Values.broker.replicas) (.Values.zone.count | default 3 | int)) }}
+{{- if and .Values.zone.required (not .Values.zone.fromNode) (gt (int .Values.broker.replicas) (int .Values.zone.count)) }}
 {{- fail "zone.required needs zone.fromNode with more brokers than zones: a shard could have its majority in one zone" }}
 {{- end }}
 apiVersion: v1
@@ -35,10 +35,8 @@ data:
     [bootstrap]
     cluster_id = {{ .Values.cluster.id | default (printf "%s-%s" .Release.Namespace .Release.Name) | toJson }}
     shards = {{ int .Values.cluster.shards }}
-    {{- if include "stentor.hasCommands" . }}
-    isolate_apps = {{ dig "isolateApps" true .Values.cluster }}
-    people_rates = {{ dig "peopleRates" true .Values.cluster }}
-    {{- end }}
+    isolate_apps = {{ .Values.cluster.isolateApps }}
+    people_rates = {{ .Values.cluster.peopleRates }}
     {{- end }}
 {{- $rules := list }}
 {{- if $guarded }}
@@ -181,7 +179,7 @@ spec:
         {{- include "stentor.extraVolumes" $pod | nindent 8 }}
   volumeClaimTemplates:
     {{- $claims := dict "data" .Values.broker.persistence }}
-    {{- if $log.enabled }}{{ $_ := set $claims "log" (merge dict $log (dict "size" "16Gi")) }}{{ end }}
+    {{- if $log.enabled }}{{ $_ := set $claims "log" $log }}{{ end }}
     {{- range $claim, $volume := $claims }}
     - metadata:
         name: {{ $claim }}

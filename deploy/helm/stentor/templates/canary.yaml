@@ -20,9 +20,6 @@ spec:
       {{- $container := dict "ports" (list (dict "name" "http" "containerPort" 7490)) "livenessProbe" $probe }}
       {{- $args := concat (list "canary" "--listen" "[::]:7490") (include "stentor.canaryUser" . | fromJsonArray) }}
       {{- $env := list }}
-      {{- if and .Values.canary.adminApp (not (include "stentor.hasCommands" .)) }}
-      {{- fail "canary.adminApp needs an image of 0.3.0 or later: an older one would act on the app `operator`" }}
-      {{- end }}
       {{- with .Values.canary.adminApp }}{{ $env = list (dict "name" "STENTOR_FOR_APP" "value" .) }}{{ end }}
       {{- include "stentor.client" (dict "root" . "values" .Values.canary "quic" true "env" $env "name" "canary" "args" $args "restart" "Always" "resources" .Values.canary.resources "container" $container) | nindent 6 }}
 {{- end }}

@@ -1,8 +1,5 @@
 {{- $files := include "stentor.files" . | fromJson }}
 {{- $settings := dig "files" dict (.Values.gateway.settings | default dict) }}
-{{- if and (or $files $settings) (not (include "stentor.hasCommands" .)) }}
-{{- fail "files need an image of 0.3.0 or later: an older gateway would not start" }}
-{{- end }}
 {{- if and $files (hasKey $settings "store") }}
 {{- fail "files.enabled sets the store: remove gateway.settings.files.store, and use files.url" }}
 {{- end }}
@@ -22,7 +19,7 @@
 {{- fail (printf "gateways share the files, and the default storage class %s (%s) offers no ReadWriteMany: set files.url to a bucket, or files.persistence.storageClass to a class like NFS, or files.persistence.accessMode=ReadWriteOnce with gateway.replicas=1" $default.metadata.name $default.provisioner) }}
 {{- end }}
 {{- end }}
-{{- $volume := (.Values.files | default dict).persistence | default dict }}
+{{- $volume := .Values.files.persistence }}
 {{- if and $files.claim (not $volume.claim) }}
 {{- $kept := dict "helm.sh/resource-policy" "keep" "argocd.argoproj.io/sync-options" "Prune=false,Delete=false" }}
 apiVersion: v1
@@ -30,10 +27,10 @@ kind: PersistentVolumeClaim
 metadata:
   {{- include "stentor.metadata" (dict "root" . "component" "files" "name" $files.claim "annotations" (merge dict ($volume.annotations | default dict) $kept)) | nindent 2 }}
 spec:
-  accessModes: [{{ $volume.accessMode | default "ReadWriteMany" }}]
+  accessModes: [{{ $volume.accessMode }}]
   {{- with $volume.storageClass }}
   storageClassName: {{ quote . }}
   {{- end }}
   resources:
-    requests: { storage: {{ $volume.size | default "50Gi" | toJson }} }
+    requests: { storage: {{ toJson $volume.size }} }
 {{- end }}

@@ -1,13 +1,13 @@
-{{- $api := .Values.gatewayApi | default dict }}
+{{- $api := .Values.gatewayApi }}
 {{- $name := printf "%s-gateway" (include "stentor.fullname" .) }}
 {{- $hosts := include "stentor.routeHosts" . | fromJsonArray }}
 {{- $common := dict "root" . "component" "gateway" "name" $name "annotations" $api.annotations }}
 {{- range $key, $kind := dict "http" "HTTPRoute" "tls" "TLSRoute" "udp" "UDPRoute" }}
-{{- $route := get $api $key | default dict }}
+{{- $route := get $api $key }}
 {{- if $route.parentRefs }}
 {{- if and (eq $key "tls") (not $hosts) }}{{ fail "gatewayApi.tls needs a DNS name in gateway.hostnames" }}{{ end }}
 ---
-apiVersion: gateway.networking.k8s.io/{{ $route.version | default (ternary "v1" "v1alpha2" (eq $key "http")) }}
+apiVersion: gateway.networking.k8s.io/{{ ternary "v1" $route.version (eq $key "http") }}
 kind: {{ $kind }}
 metadata:
   {{- include "stentor.metadata" $common | nindent 2 }}

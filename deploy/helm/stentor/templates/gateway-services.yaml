@@ -44,10 +44,8 @@ spec:
   {{- include "stentor.serviceSpec" (dict "root" . "protocols" (list "UDP") "nodePort" $service.udpNodePort) | fromJson | toYaml | nindent 2 }}
 {{- end }}
 
+{{- if or $isPatched (and (not .Values.gitOps) (hasPrefix "v3." .Capabilities.HelmVersion.Version)) }}
 {{- $changes := and $isPatched (include "stentor.portsDiffer" (dict "live" $live.spec "wanted" $spec)) }}
-{{- if not (include "stentor.hasCommands" .) }}
-{{- if $changes }}{{ fail "a change of the gateways' Service needs an image of 0.3.0 or newer; with this one it would lose QUIC" }}{{ end }}
-{{- else if or $isPatched (and (not .Values.gitOps) (hasPrefix "v3." .Capabilities.HelmVersion.Version)) }}
 {{- $changes = or $changes (and $isPatched (ne $nodePort (dig "metadata" "annotations" "stentor/node-port" "" $live))) }}
 {{- /* A rollback runs the hooks of the revision that it returns to, so every revision has them. Under server-side apply
        (gitOps, Helm 4) the Job would only take fields away from their manager. */}}

@@ -1,11 +1,3 @@
-{{- $settings := .Values.gateway.settings | default dict }}
-{{- $isNew := or (hasKey $settings "trusted_proxies") (hasKey ($settings.limits | default dict) "connections_per_address") }}
-{{- if and $isNew (not (include "stentor.hasCommands" .)) }}
-{{- fail "trusted_proxies and connections_per_address need an image of 0.3.0 or later: an older gateway would not start" }}
-{{- end }}
-{{- if and (hasKey ($settings.pages | default dict) "oidc") (not (include "stentor.hasCommands" .)) }}
-{{- fail "pages.oidc needs an image of 0.3.0 or later: an older gateway would not start" }}
-{{- end }}
 {{- $name := printf "%s-gateway" (include "stentor.fullname" .) }}
 {{- $config := include "stentor.gatewayConfig" . }}
 {{- $common := dict "root" . "component" "gateway" "name" $name }}

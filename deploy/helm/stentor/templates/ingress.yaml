@@ -1,4 +1,4 @@
-{{- $ingress := .Values.ingress | default dict }}
+{{- $ingress := .Values.ingress }}
 {{- if $ingress.enabled }}
 {{- $name := printf "%s-gateway" (include "stentor.fullname" .) }}
 {{- if not (include "stentor.routeHosts" . | fromJsonArray) }}{{ fail "ingress.enabled needs a DNS name in gateway.hostnames" }}{{ end }}

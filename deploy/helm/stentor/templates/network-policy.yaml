@@ -57,7 +57,7 @@ spec:
     - from: {{ toJson . }}
       ports: [{ port: http }]
     {{- end }}
-{{- if include "stentor.search" . | fromJson }}
+{{- if .Values.search.enabled }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -75,7 +75,7 @@ spec:
       ports: [{ port: http }]
     {{- end }}
 {{- end }}
-{{- if (include "stentor.worker" . | fromJson).replicas }}
+{{- if .Values.worker.replicas }}
 {{- $egress := .Values.networkPolicy.workerEgress }}
 ---
 apiVersion: networking.k8s.io/v1

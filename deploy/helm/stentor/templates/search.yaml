@@ -1,7 +1,10 @@
-{{- $values := include "stentor.search" . | fromJson }}
-{{- if $values }}
+{{- $values := .Values.search }}
+{{- if $values.enabled }}
 {{- $name := printf "%s-search" (include "stentor.fullname" .) }}
 {{- $remote := $values.opensearch }}
+{{- if and (gt (int $values.replicas) 1) (not $remote.url) }}
+{{- fail "one pod holds the embedded index: search.replicas above 1 needs search.opensearch.url" }}
+{{- end }}
 {{- $keys := dict "listen" "[::]:7413" "erase_within" $values.eraseWithin "rebuild_events_per_s" $values.rebuildEventsPerS }}
 {{- $pod := dict "ports" (list (dict "name" "search" "containerPort" 7413)) }}
 {{- if $remote.url }}
@@ -63,6 +66,6 @@ spec:
         storageClassName: {{ quote . }}
         {{- end }}
         resources:
-          requests: { storage: {{ $values.persistence.size | default "10Gi" | toJson }} }
+          requests: { storage: {{ toJson $values.persistence.size }} }
   {{- end }}
 {{- end }}

@@ -1,4 +1,4 @@
-{{- $values := include "stentor.worker" . | fromJson }}
+{{- $values := .Values.worker }}
 {{- if $values.replicas }}
 {{- $name := printf "%s-worker" (include "stentor.fullname" .) }}
 {{- $config := include "stentor.workerConfig" (dict "root" . "settings" $values.settings) }}

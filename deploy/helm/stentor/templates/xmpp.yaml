@@ -1,7 +1,7 @@
 {{- $xmpp := include "stentor.xmpp" . | fromJson }}
 {{- if $xmpp.listeners }}
 {{- $service := $xmpp.service }}
-{{- $type := $service.type | default "ClusterIP" }}
+{{- $type := $service.type }}
 {{- /* A Service of its own: Helm 3 cannot patch the ports of the gateways' Service, where TCP and UDP share a number. */}}
 apiVersion: v1
 kind: Service
