@@ -21,9 +21,9 @@ const hookOf = (added) => ({ method, gateway, headers }) => {
   return (error) => say({ attempt: [method, gateway, error?.reason ?? ""] });
 };
 
-function clientOf({ backend: { headers, isReleased, ...config }, who }) {
-  const key = JSON.stringify([headers, isReleased, config]);
-  const make = isReleased ? (options) => new Backend(options) : createBackend;
+function clientOf({ backend: { headers, byConstructor, ...config }, who }) {
+  const key = JSON.stringify([headers, byConstructor, config]);
+  const make = byConstructor ? (options) => new Backend(options) : createBackend;
   if (!backends.has(key))
     backends.set(key, make({ ...config, signer: new Signer(config.signer), onAttempt: headers && hookOf(headers) }));
   const backend = backends.get(key);

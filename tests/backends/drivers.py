@@ -3,7 +3,7 @@
 A driver reads one JSON command per line, and ends its answer with `result` or `error`. A stream and a feed
 consumer also print `item` and `recovered`, until SIGTERM. `who.token` with spaces stands for a function that returns
 those tokens in turn, and fails for `fail`. `backend.headers` stands for a hook that adds them, and prints `attempt`.
-`backend.isReleased` selects Node's `new Backend`.
+`backend.byConstructor` selects Node's `new Backend`.
 `write` passes its text to the last `answer` in the language's smallest units. `burst` counts results by reason.
 A command with `background` returns at once, and later prints its result or its error as an `item`.
 """

@@ -18,18 +18,20 @@ const [config, conversation] = JSON.parse(process.argv[1]);
 const options = { ...config, signer: new Signer(config.signer) };
 const refused = (message) => ({ reason: "MALFORMED", message });
 
-assert.throws(() => createBackend({ ...options, timeout: 5 }), refused(/`timeout`.*`timeoutMs`/));
-const [strict, old] = [createBackend(options), new Backend(options)].map((backend) => backend.asUser("ann"));
 const send = { conversation, text: "a", client_id: "order-1" };
-await assert.rejects(strict.messages.send(send), refused(/`client_id`.*`clientId`/));
-await assert.rejects(strict.messages.sendBatch({ sends: [{ message: send }] }), refused(/`client_id`/));
-await assert.rejects(strict.users.countUnread({}, { retries: 3 }), refused(/`retries`/));
-assert.throws(() => strict.subscribe({ from_head: true }), refused(/`fromHead`/));
-await assert.rejects(strict.consumeFeed({ group: "g", max_entries: 1 }, () => {}), refused(/`maxEntries`/));
-await assert.rejects(old.upload(conversation, Buffer.of(1), { filename: "a" }), refused(/`filename`/));
-assert.throws(() => old.streamAnswer(send), refused(/`client_id`/));
-for (const text of "bc") await old.messages.send({ ...send, text });
-options.signer.sign({ user: "ann", device_kind: "phone" });
+for (const make of [createBackend, (options) => new Backend(options)]) {
+  assert.throws(() => make({ ...options, timeout: 5 }), refused(/`timeout`.*`timeoutMs`/));
+  const ann = make(options).asUser("ann");
+  await assert.rejects(ann.messages.send(send), refused(/`client_id`.*`clientId`/));
+  await assert.rejects(ann.messages.sendBatch({ sends: [{ message: send }] }), refused(/`client_id`/));
+  await assert.rejects(ann.users.countUnread({}, { retries: 3 }), refused(/`retries`/));
+  assert.throws(() => ann.subscribe({ from_head: true }), refused(/`fromHead`/));
+  await assert.rejects(ann.consumeFeed({ group: "g", max_entries: 1 }, () => {}), refused(/`maxEntries`/));
+  await assert.rejects(ann.upload(conversation, Buffer.of(1), { filename: "a" }), refused(/`filename`/));
+  assert.throws(() => ann.streamAnswer(send), refused(/`client_id`/));
+  await ann.messages.send({ conversation, text: "b" });
+}
+for (const user of ["ann", "bob"]) options.signer.sign({ user, device_kind: "phone" });
 """
 
 # Calls, a refusal, a stream and a file, with whatever `sdk` and `config` the surrounding program has.
@@ -77,8 +79,8 @@ def given(sdk, **options):
 def test_unknown_options_are_errors_or_warnings(sdks):
     sdk = sdks["node"]
     warnings = run("node", "--input-type=module", "-e", OPTIONS, arguments := given(sdk)).stderr
-    assert (warnings.count("`client_id`"), warnings.count("`device_kind`")) == (1, 1)
-    assert sdk.texts(json.loads(arguments)[1]) == ["b", "c"]
+    assert warnings.count("`device_kind`") == 1
+    assert sdk.texts(json.loads(arguments)[1]) == ["b", "b"]
 
 
 def test_commonjs_without_require_of_modules(sdks):

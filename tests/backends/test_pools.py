@@ -48,9 +48,9 @@ def hooked(sdk, closing):
 
 
 @pytest.mark.parametrize("identity", ["user", "token"])
-def test_the_hook_of_a_released_program_sends_as_a_user_during_a_burst(sdk, closing, identity):
+def test_a_hook_sends_as_a_user_during_a_burst(sdk, closing, identity):
     sdk, hook, group = hooked(sdk, closing)
-    options = {"isReleased": True} if sdk.language == "node" else {}
+    options = {"byConstructor": True} if sdk.language == "node" else {}
     ann, moderator = (
         sdk.command(user if identity == "user" else {"token": sdk.token(user)}, **options)
         for user in ("ann", "moderator")

@@ -9,7 +9,7 @@ import type { Event } from "../gen/stentor/v1/event_pb.js";
 import { type AnswerOptions, AnswerWriter } from "./answer.js";
 import { CallError } from "./errors.js";
 import { download, type UploadOptions, upload } from "./files.js";
-import { checkOptions, type Names, type OnUnknown, refuse, warn } from "./options.js";
+import { checkOptions, type Names } from "./options.js";
 import { type Caller, type CallOptions, call, type TokenSource } from "./retry.js";
 import type { Claims, Signer } from "./signer.js";
 import { DEFAULT_MAX_CALLS, type Pool } from "./slots.js";
@@ -64,23 +64,24 @@ const FEED_OPTIONS: Names<LoopOptions> = {
   onError: true,
 };
 
-/** Makes a backend that refuses unknown options and request fields with `MALFORMED`. `new Backend` only warns of them. */
+/** As `new Backend`, but the default of `maxConcurrentCalls` counts every send. */
 export function createBackend(options: BackendOptions): Backend {
-  return new Backend({ ...options, maxConcurrentCalls: options.maxConcurrentCalls ?? DEFAULT_MAX_CALLS }, refuse);
+  return new Backend({ ...options, maxConcurrentCalls: options.maxConcurrentCalls ?? DEFAULT_MAX_CALLS });
 }
 
-/** Keeps the connections. Make one for each process, with `createBackend`; clients are cheap. */
+/**
+ * Keeps the connections. Make one for each process; clients are cheap. It and its clients refuse unknown options and request
+ * fields with `MALFORMED`.
+ */
 export class Backend {
   readonly #transport: Transport;
   readonly #options: BackendOptions;
-  readonly #onUnknown: OnUnknown;
 
-  constructor(options: BackendOptions, onUnknown: OnUnknown = warn) {
-    checkOptions("a backend", options, BACKEND_OPTIONS, onUnknown);
+  constructor(options: BackendOptions) {
+    checkOptions("a backend", options, BACKEND_OPTIONS);
     const { url, ca, maxConcurrentCalls, onAttempt } = options;
     this.#transport = new Transport([url].flat(), ca, maxConcurrentCalls, onAttempt);
     this.#options = { ...options };
-    this.#onUnknown = onUnknown;
   }
 
   /** A client with the rights and rates of this user. Only send numbers and device settings need a `device`. */
@@ -112,14 +113,7 @@ export class Backend {
 
   #client(sendPool: Pool, token: TokenSource, user?: string): BackendClient {
     const timeoutMs = this.#options.timeoutMs ?? 30_000;
-    return new BackendClient({
-      transport: this.#transport,
-      token,
-      timeoutMs,
-      onUnknown: this.#onUnknown,
-      sendPool,
-      user,
-    });
+    return new BackendClient({ transport: this.#transport, token, timeoutMs, sendPool, user });
   }
 }
 
@@ -273,7 +267,7 @@ export class BackendClient {
 
   /** Passes each batch of a feed group to `handle`, and acknowledges it after that has succeeded. */
   async consumeFeed(options: LoopOptions, handle: FeedHandler): Promise<void> {
-    checkOptions("consumeFeed", options, FEED_OPTIONS, this.#caller.onUnknown);
+    checkOptions("consumeFeed", options, FEED_OPTIONS);
     const { pull, ack } = this.feed;
     const { signal } = options;
     const calls: FeedCalls = {

@@ -4,7 +4,7 @@ import { randomUUID } from "node:crypto";
 import { describe, failure } from "../error.js";
 import { Retry } from "../gen/stentor/v1/api_pb.js";
 import { CallError } from "./errors.js";
-import { checkOptions, refuse } from "./options.js";
+import { checkOptions } from "./options.js";
 import { CALL_OPTIONS, type Caller, type CallOptions, withRetries } from "./retry.js";
 import { damaged, type FileRequest, type FileResponse } from "./transport.js";
 
@@ -29,7 +29,7 @@ export async function upload(
   content: Blob | Uint8Array,
   options: UploadOptions,
 ): Promise<string> {
-  checkOptions("upload", options, { ...CALL_OPTIONS, name: true, contentType: true, kind: true }, refuse);
+  checkOptions("upload", options, { ...CALL_OPTIONS, name: true, contentType: true, kind: true });
   const blob = ArrayBuffer.isView(content) ? new Blob([content as Uint8Array<ArrayBuffer>]) : content;
   if (typeof blob?.arrayBuffer !== "function") throw failure("MALFORMED", "the content must be a Blob or bytes");
   const { name: filename = (blob as Partial<File>).name, contentType: filetype = blob.type, kind } = options;
@@ -73,7 +73,7 @@ export async function* download(
   id: string,
   options: CallOptions,
 ): AsyncGenerator<Uint8Array> {
-  checkOptions("download", options, CALL_OPTIONS, refuse);
+  checkOptions("download", options, CALL_OPTIONS);
   const path = pathOf(conversation, id);
   for (let offset = 0; ;) {
     const range = `bytes=${offset}-${offset + PIECE_BYTES - 1}`;

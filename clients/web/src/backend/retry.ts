@@ -17,7 +17,7 @@ import { describe, refusal } from "../error.js";
 import { BatchResponseSchema, Retry, retry } from "../gen/stentor/v1/api_pb.js";
 import type { Refusal } from "../gen/stentor/v1/event_pb.js";
 import { CallError } from "./errors.js";
-import { checkFields, checkOptions, type Names, type OnUnknown } from "./options.js";
+import { checkFields, checkOptions, type Names } from "./options.js";
 import { HOOKED_METHODS, type Pool } from "./slots.js";
 import { type Attempt, damaged, type Transport } from "./transport.js";
 
@@ -37,7 +37,6 @@ export interface Caller {
   transport: Transport;
   token: TokenSource;
   timeoutMs: number;
-  onUnknown: OnUnknown;
   /** That of this identity's sends and edits. */
   sendPool: Pool;
   /** Undefined for a token from elsewhere. */
@@ -122,8 +121,8 @@ export async function call<Input extends DescMessage, Output extends DescMessage
   fields: MessageInitShape<Input>,
   options: CallOptions = {},
 ): Promise<MessageShape<Output>> {
-  checkOptions("a call", options, CALL_OPTIONS, caller.onUnknown);
-  checkFields(method.input, fields, caller.onUnknown);
+  checkOptions("a call", options, CALL_OPTIONS);
+  checkFields(method.input, fields);
   const message = checked(method.input, fields);
   const common: CommonFields = message as object;
   const retryClass = getOption(method, retry);

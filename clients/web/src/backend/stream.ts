@@ -5,7 +5,7 @@ import { type DescMessage, type MessageInitShape, type MessageShape, toBinary } 
 import { checked } from "../calls.js";
 import { Presence } from "../gen/stentor/v1/api_pb.js";
 import { CallError, disconnected } from "./errors.js";
-import { checkFields, checkOptions, type Names, refuse } from "./options.js";
+import { checkFields, checkOptions, type Names } from "./options.js";
 import { type Caller, decode, Failures, pause, within } from "./retry.js";
 
 export interface SubscribeOptions {
@@ -69,8 +69,8 @@ export function watchPresence(
   fields: MessageInitShape<typeof WATCH.input>,
   options: SubscribeOptions,
 ): AsyncGenerator<MessageShape<typeof WATCH.output>> {
-  checkOptions("watchPresence", options, SUBSCRIBE_OPTIONS, refuse);
-  checkFields(WATCH.input, fields, refuse);
+  checkOptions("watchPresence", options, SUBSCRIBE_OPTIONS);
+  checkFields(WATCH.input, fields);
   const request = { ...checked(WATCH.input, fields), keepAlive: true };
   let isFirst = true;
   const position: Position<typeof request, MessageShape<typeof WATCH.output>> = {

@@ -29,8 +29,8 @@ export class Subscription implements AsyncIterable<SubscribeResponse> {
     request: MessageInitShape<typeof SubscribeRequestSchema>,
     private readonly options: SubscribeOptions,
   ) {
-    checkOptions("subscribe", options, SUBSCRIBE_OPTIONS, caller.onUnknown);
-    checkFields(SubscribeRequestSchema, request, caller.onUnknown);
+    checkOptions("subscribe", options, SUBSCRIBE_OPTIONS);
+    checkFields(SubscribeRequestSchema, request);
     this.#request = { ...checked(SubscribeRequestSchema, request), keepAlive: true };
     this.#cursors = new Map(this.#request.cursors.map(({ conversation, seq }) => [conversation, seq]));
   }
