@@ -1,13 +1,8 @@
 // Situations in which other messengers have lost or leaked encrypted messages, with devices in Node on real nodes.
 
-import { execFileSync } from "node:child_process";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { pathToFileURL } from "node:url";
 import { expect } from "@playwright/test";
 import * as sdk from "../../clients/web/src/node.js";
 import type { Cluster } from "./support/cluster.js";
-import { ROOT } from "./support/docs.js";
 import { test as base, setPolicy, textsOf } from "./support/encrypted.js";
 
 const SOAK = { tag: "@soak" };
@@ -16,8 +11,6 @@ const WAITS = "NOT_A_MEMBER";
 /** A device that comes and goes. Its user and its conversation are the test's own. */
 class Device {
   store = new sdk.MemoryRowStore();
-  /** Another WebAssembly module than this build's. */
-  module: URL | undefined;
   client!: sdk.Client;
 
   constructor(
@@ -32,8 +25,8 @@ class Device {
   }
 
   async connect(): Promise<this> {
-    const [token, { store, module }] = [await this.cluster.token(this.user, this.name), this];
-    this.client = new sdk.Client({ url: this.cluster.url(), token, encryption: { store, ...(module && { module }) } });
+    const token = await this.cluster.token(this.user, this.name);
+    this.client = new sdk.Client({ url: this.cluster.url(), token, encryption: { store: this.store } });
     await this.keys.getStatus();
     return this;
   }
@@ -279,30 +272,3 @@ test("a device whose storage was evicted keeps its name, and recovers everything
   await bob.reads("hello", "before", "after", "later");
   expect(await ann.isAsked()).toBe(false);
 });
-
-test(
-  "a device of 0.3.0 shares a group, and its store gets the earlier messages after an upgrade",
-  SOAK,
-  async ({ cluster, people }) => {
-    const path = join(cluster.dir, "released.wasm");
-    const show = ["show", "465fcf0:clients/web/wasm/stentor-mls.wasm"];
-    writeFileSync(path, execFileSync("git", show, { cwd: ROOT, maxBuffer: 1e8 }));
-    const [ann, old] = [await people.online("ann"), people.offline("bob")];
-    await ann.create(old.user, people.id("cat"));
-    await ann.send("before");
-    old.module = pathToFileURL(path);
-    await expect((await old.connect()).keys.syncResends()).rejects.toThrow();
-    await old.reads(WAITS);
-    const seq = await ann.send("from new");
-    await old.send("from old");
-    await old.client.react({ conversation: old.room, seq, reaction: "👍" });
-    await ann.reads("before", "from new", "from old");
-    await old.reads(WAITS, "from new", "from old");
-    await (await people.online("cat")).reads("before", "from new", WAITS);
-    await old.client.close();
-    old.module = undefined;
-    await (await old.connect()).reads("before", "from new", "from old");
-    await old.send("upgraded");
-    await ann.reads("before", "from new", "from old", "upgraded");
-  },
-);

@@ -16,7 +16,7 @@ import {
   Role,
 } from "./gen/stentor/v1/event_pb.js";
 import { max } from "./numbers.js";
-import { PAGE, readEntries, readPage } from "./stores/inbox-source.js";
+import { PAGE, readEntries } from "./stores/inbox-source.js";
 import { isMessage } from "./wire/record.js";
 
 const PICTURE = "stentor:posts";
@@ -246,7 +246,7 @@ export class Posts {
   /** A channel is archived once a client of the user has seen it. Until then it is in the inbox, at the time of joining. */
   async #search(): Promise<void> {
     // In this order, one that another device archives meanwhile is not missed.
-    const { entries } = await readPage(this.client, { limit: PAGE });
+    const { entries } = await this.client.inbox({ limit: PAGE });
     await this.#loadAmong([...entries.flatMap(({ conversation }) => conversation ?? []), ...(await this.#list(true))]);
     this.#hasSearched = true;
   }
@@ -254,7 +254,7 @@ export class Posts {
   async #entries(ids: string[]): Promise<Conversation[]> {
     const found: Conversation[] = [];
     for (let at = 0; at < ids.length; at += PAGE)
-      for (const { conversation } of await readEntries(this.client, ids.slice(at, at + PAGE)))
+      for (const { conversation } of await readEntries(this.client.inbox, ids.slice(at, at + PAGE)))
         if (conversation) found.push(conversation);
     return found;
   }

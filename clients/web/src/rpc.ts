@@ -16,7 +16,6 @@ import { frame, Retry, retry } from "./gen/stentor/v1/api_pb.js";
 import { RequestSchema, ResponseSchema, RpcSchema } from "./gen/stentor/v1/client_pb.js";
 import { randomId } from "./numbers.js";
 import type { Call, Result } from "./session/types.js";
-import { isFiltered } from "./wire/record.js";
 
 /** Calls a unary method. Every attempt sends the same request, with the same `clientId`. */
 export async function invoke<Input extends DescMessage, Output extends DescMessage>(
@@ -38,9 +37,7 @@ export function callOf<Input extends DescMessage>(method: DescMethodUnary<Input>
   const field = RequestSchema.fields.find(({ name, message }) =>
     named ? name === named : message?.typeName === method.input.typeName,
   );
-  // A gateway of 0.2.0 refuses `rpc`. In the method's own field it would ignore a filter.
-  if (field && !(field.name === "history" && isFiltered(request as object)))
-    return { case: field.localName, value: request as object } as Call;
+  if (field) return { case: field.localName, value: request as object } as Call;
   const path = `/${method.parent.typeName}/${method.name}`;
   return { case: "rpc", value: create(RpcSchema, { method: path, request: toBinary(method.input, request) }) };
 }

@@ -22,7 +22,7 @@ class Conversation extends Emitter<Told> {
   identity = { app: "a", user: "ann", device: "d" };
   log: Event[] = [create(EventSchema, { seq: 1n })];
   streamed = 0;
-  /** Otherwise it ignores `folded`, as an older server and the offline cache do. */
+  /** Otherwise it ignores `folded`, as the offline cache does. */
   folds = false;
   answers: ((fails: boolean) => void)[] = [];
 

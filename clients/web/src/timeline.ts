@@ -298,7 +298,7 @@ export class Timeline extends Emitter<{ change: [] }> {
     return !isChange(event) && !isFiltered && !hides?.(event);
   };
 
-  /** As `#page`, with the server's filters. An older server and the offline cache return more events than these leave. */
+  /** As `#page`, with the server's filters. The offline cache returns more events than these leave. */
   async #filteredPage(bounds: Bounds): Promise<HistoryResponse> {
     const { thread, messagesOnly, withoutThreadReplies } = this.#options;
     if (thread) return this.#page(bounds);

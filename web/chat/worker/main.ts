@@ -140,6 +140,3 @@ self.addEventListener("notificationclick", (event) => {
 
 // The worker has no token. An open tab registers a new subscription at once, and otherwise the next visit does.
 self.addEventListener("pushsubscriptionchange", (event) => event.waitUntil(tell({ resubscribe: true })));
-
-// A tab of release 0.2 waits for its own id before it shows notifications.
-self.addEventListener("message", ({ source }) => source instanceof Client && source.postMessage({ tab: source.id }));

@@ -17,7 +17,6 @@ export function failureOf(error: unknown): Failure {
     if (typeof reason === "string")
       return { reason, message: error.rawMessage, uncertain: reason === "OUTCOME_UNKNOWN" };
   }
-  if (error.code === Code.Unimplemented) return { message: "A node of an older release does not know this call." };
   if (error.code === Code.DeadlineExceeded) return { message: "No answer came in time.", uncertain: true };
   if (error.cause instanceof TypeError) return { message: "The gateway cannot be reached.", uncertain: true };
   return { message: `The call failed: ${error.rawMessage}`, uncertain: true };

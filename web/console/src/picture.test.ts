@@ -15,10 +15,6 @@ test("what does not answer is not healthy", () => {
   expect(health(status({ quorum: false }))).toEqual({ tone: "bad", text: "1 shard without a leader" });
 });
 
-test("a broker of an older release raises no false alarm", () => {
-  expect(health(status({ replicas: [] })).tone).toBe("good");
-});
-
 test("a replica that was asked after its leader has no negative lag", () => {
   const replicas = [
     { broker: "a", appliedIndex: 7n },

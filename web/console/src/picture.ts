@@ -36,11 +36,6 @@ export function lagOf(shard: ShardStatus, broker: string): number | undefined {
   return replica && Math.max(0, Number(shard.lastLogIndex - replica.appliedIndex));
 }
 
-/** A broker of an older release tells of no replica, not even of the leader's. */
-export function tellsReplicas(shard: ShardStatus): boolean {
-  return !shard.quorum || shard.replicas.length > 0;
-}
-
 export function nodeState(status: StatusResponse, node: NodeStatus): State {
   if (node.state !== "up") return { tone: "bad", text: node.state };
   if (node.faults.length > 0) return { tone: "warn", text: "degraded" };
@@ -51,7 +46,6 @@ export function nodeState(status: StatusResponse, node: NodeStatus): State {
 
 export function shardState(shard: ShardStatus): State {
   if (!shard.quorum) return { tone: "bad", text: "no leader" };
-  if (!tellsReplicas(shard)) return { tone: "plain", text: "has a leader" };
   if (shard.splittingInto) return { tone: "warn", text: "splitting" };
   if (!shard.settled) return { tone: "warn", text: "moving" };
   const isWhole = shard.voters.every((voter) => lagOf(shard, voter) !== undefined);

@@ -10,7 +10,7 @@ import type { Transport } from "../link/link.js";
 import type { Store } from "./store.js";
 
 const SEND = "send/";
-/** Sends that need the outbox. A client without it, such as one of 0.3.0, leaves them in the store. */
+/** Sends that need the outbox. A client without it leaves them in the store. */
 const OUTBOX = "outbox/";
 const CURSOR = "cursor/";
 const TRANSPORT = "transport";

@@ -12,8 +12,8 @@ const TICKET = "renewal";
 /** A hidden tab runs its timers only once per minute. */
 const MARGIN_MS = 120_000;
 const WAIT_MS = { least: 250, most: 2 ** 31 - 1 };
-/** The gateway is older, the token has other rights, or the user is a guest. A new connection accepts it. */
-const NEEDS_CONNECTION = ["NOT_BUILT", "MALFORMED", "PERMISSION_DENIED", "GUEST_READ_ONLY"];
+/** The token has other rights, or the user is a guest. A new connection accepts it. */
+const NEEDS_CONNECTION = ["PERMISSION_DENIED", "GUEST_READ_ONLY"];
 
 export interface RenewalListener {
   /** The session has a request to write. */

@@ -33,6 +33,7 @@ export function showsEncryption(call: Call, result: Result, key: (conversation: 
   if (call.case !== "rpc" || result.case !== "rpc") return false;
   if (call.value.method === "/stentor.v1.Conversations/Inbox")
     return fromBinary(InboxResponseSchema, result.value).entries.some(({ conversation }) => conversation?.encrypted);
+  // A tab of 0.4.0 sends a filtered request this way.
   if (call.value.method !== "/stentor.v1.Messages/History") return false;
   const { conversation } = fromBinary(HistoryRequestSchema, call.value.request);
   return inPage(conversation, fromBinary(HistoryResponseSchema, result.value));

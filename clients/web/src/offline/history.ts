@@ -26,7 +26,7 @@ export function isComplete({ messagesOnly, folded }: HistoryRequest, { events }:
   return !messagesOnly && !(folded && events.some(isFolded));
 }
 
-/** Undefined if the cache cannot tell. Like an older server, it folds nothing and keeps the replies of threads. */
+/** Undefined if the cache cannot tell. It folds nothing and keeps the replies of threads. */
 export async function readHistory(cached: Cached, request: HistoryRequest): Promise<HistoryResponse | undefined> {
   const page = await readEvents(cached, request);
   if (!page || !request.messagesOnly) return page;

@@ -46,6 +46,7 @@ export function readOf(call: Call, reader: Reader): Read | undefined {
   if (call.case !== "rpc") return undefined;
   const { method, request } = call.value;
   switch (method) {
+    // A tab of 0.4.0 sends a filtered request this way.
     case "/stentor.v1.Messages/History":
       return history(fromBinary(pb.HistoryRequestSchema, request), reader);
     case "/stentor.v1.Conversations/Inbox":

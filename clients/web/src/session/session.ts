@@ -186,7 +186,7 @@ export class Session {
 
   signal(signal: Signal): void {
     const frame = encode("signal", signal);
-    const why = whyUnsent(signal, frame.length, this.#open?.welcome);
+    const why = whyUnsent(frame.length, this.#open?.welcome);
     const refused = { conversation: signal.conversation, id: signal.id, refusal: why };
     if (!why) this.#open?.control.push(frame);
     else if (signal.id) this.outputs.push({ type: "signalRefused", refused: create(SignalRefusedSchema, refused) });
@@ -505,12 +505,9 @@ function subscription(conversation: string, afterSeq: bigint | undefined): Uint8
   return encode("subscribe", { conversation, afterSeq, fromHead: afterSeq === undefined });
 }
 
-function whyUnsent(signal: Signal, bytes: number, welcome: Welcome | undefined): Refusal | undefined {
+function whyUnsent(bytes: number, welcome: Welcome | undefined): Refusal | undefined {
   if (!welcome) return refusal("UNAVAILABLE", "there is no connection", true);
   if (bytes > welcome.maxFrameBytes) return refusal("BODY_TOO_LARGE", "the signal fits into no frame");
-  // An older gateway would send it to everybody.
-  if ((signal.toUser || signal.toDevice) && !welcome.addressedSignals)
-    return refusal("NOT_BUILT", "the gateway has no addressed signals");
   return undefined;
 }
 

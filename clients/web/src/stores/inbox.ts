@@ -12,7 +12,7 @@ import type { Status } from "../options.js";
 import { isMessage } from "../wire/record.js";
 import * as items from "./inbox-item.js";
 import { type InboxFilter, InboxList, type InboxListStore } from "./inbox-list.js";
-import { type InboxQuery, PAGE, readEntries, readPage, type Source, sourceWithFields } from "./inbox-source.js";
+import { type InboxQuery, PAGE, type ReadPage, readEntries } from "./inbox-source.js";
 import { Cell, Lazy, type ReadableStore, stable } from "./store.js";
 
 /** As `UnreadTotal`: muted, archived and hidden conversations and message requests are not counted. */
@@ -72,14 +72,14 @@ export class InboxStore extends Emitter<{ change: [conversations: string[]] }> {
   #clockOffsetMs = 0;
   #isStarted = false;
   #willPublish = false;
-  readonly #source: Source;
+  readonly #readPage: ReadPage;
 
   constructor(
     private readonly client: Client,
     withFields = false,
   ) {
     super();
-    this.#source = withFields ? sourceWithFields(client) : client;
+    this.#readPage = (query) => client.inbox({ ...query, withFields });
   }
 
   /** The unread total. */
@@ -336,7 +336,7 @@ export class InboxStore extends Emitter<{ change: [conversations: string[]] }> {
   }
 
   async #page(query: InboxQuery, after = "", limit = PAGE): Promise<InboxResponse> {
-    const call = (): Promise<InboxResponse> => readPage(this.#source, { ...query, after, limit, allowPartial: true });
+    const call = (): Promise<InboxResponse> => this.#readPage({ ...query, after, limit, allowPartial: true });
     const page = await this.#read(call, ({ entries }) => entries);
     this.#total = page.unread;
     if (page.partial) this.#retryPartial();
@@ -362,7 +362,7 @@ export class InboxStore extends Emitter<{ change: [conversations: string[]] }> {
           if (ids.some(isRequest) || entries.some((it) => it.conversation?.view?.request)) this.#recountSoon(true);
           return entries;
         };
-        await this.#read(() => readEntries(this.#source, ids, () => this.#retryPartial()), store);
+        await this.#read(() => readEntries(this.#readPage, ids, () => this.#retryPartial()), store);
       }
     });
   }

@@ -104,8 +104,6 @@ export class ProfileStore extends Emitter<{ change: [user: string] }> {
       // One invalid id must not keep the other names away.
       else if (reason === "BAD_ID" && users.length > 1)
         await Promise.all(users.map((user) => this.#fetch([user], watch)));
-      // A cluster in a rolling upgrade cannot watch yet.
-      else if (watch) return this.#fetch(users, false);
       return !retryable;
     }
   }

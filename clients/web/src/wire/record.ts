@@ -117,7 +117,7 @@ function contentOf(contentType: string, body: Uint8Array): Event["content"] {
 }
 
 /** Whether a request for history has a filter, so that the seqs of its page have gaps. */
-export function isFiltered({ messagesOnly, aroundMs, seqs }: Partial<HistoryRequest>): boolean {
+function isFiltered({ messagesOnly, aroundMs, seqs }: Partial<HistoryRequest>): boolean {
   return !!messagesOnly || aroundMs !== undefined || !!seqs?.length;
 }
 

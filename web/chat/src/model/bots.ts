@@ -52,7 +52,7 @@ export class RoomBots {
       if (!isEncrypted) this.#listed.value = (await client.call(Bots.method.listInConversation, { conversation })).bots;
     },
     (error) => {
-      // An older cluster has no bots, and refuses the call.
+      // After a final refusal, the composer must not wait for the list.
       if (!Object(error).retryable) this.#listed.value ??= [];
     },
   );

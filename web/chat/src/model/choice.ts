@@ -140,7 +140,7 @@ export class Choice {
       return { ...page, directory: exactIdOnly ? "ids" : "whole" };
     } catch (error) {
       const none = { query, users: [], next: "" };
-      const isOff = ["DIRECTORY_OFF", "NOT_BUILT"].includes(Object(error).reason);
+      const isOff = Object(error).reason === "DIRECTORY_OFF";
       return isOff ? { ...none, directory: "off" } : { ...none, directory: "failed", problem: sentence(error) };
     }
   }

@@ -124,8 +124,7 @@ export async function signOut(): Promise<void> {
   const grants = names.map((name) => readJson<Grant>("localStorage", grantKey(name)));
   for (const [at, name] of names.entries())
     owe(account.keptTokens(name).concat((at === 0 && current?.token) || []), grants[at]);
-  // A tab of 0.3.0 understands only single names.
-  for (const message of [names, ...names]) tabs.postMessage(message);
+  tabs.postMessage(names);
   await leave(names);
   await endSession("chat", grants.find(Boolean));
 }
@@ -163,10 +162,9 @@ async function clearHistory(): Promise<void> {
   history.pushState(null, "");
 }
 
-tabs.onmessage = async ({ data }: MessageEvent<string | string[]>) => {
-  // A tab of 0.3.0 sends one name. This tab forgets all, since it can see the other one's deletions late.
-  const names = [data].flat();
-  if (!names.includes(account.currentAccount())) return;
+tabs.onmessage = async ({ data: names }: MessageEvent<unknown>) => {
+  // This tab forgets all names too, since it can see the other one's deletions late.
+  if (!Array.isArray(names) || !names.includes(account.currentAccount())) return;
   // This tab may have come with a token that the other one has never seen.
   owe(current ? [current.token] : []);
   await leave(names);

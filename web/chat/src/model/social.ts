@@ -111,12 +111,11 @@ export class Social {
     this.invitations.value = pages.flatMap((page) => page.invitations);
   });
 
-  /** Repeats after a passing failure. A cluster in a rolling upgrade has none of these lists yet. */
+  /** Repeats after a passing failure. */
   #loader(read: () => Promise<void>): () => Promise<void> {
     const load = coalesce(read, (error) => {
-      const { reason, retryable } = Object(error);
-      if (reason !== "NOT_BUILT") this.chat.reportUnlessPassing(error);
-      if (retryable && this.chat.client.status.state === "online") setTimeout(load, RETRY_MS);
+      this.chat.reportUnlessPassing(error);
+      if (Object(error).retryable && this.chat.client.status.state === "online") setTimeout(load, RETRY_MS);
     });
     return load;
   }

@@ -86,13 +86,7 @@ function NewGroup({ chat, isChannel, onClose }: DialogProps & { isChannel: boole
     const kind = isChannel ? ConversationKind.CHANNEL : ConversationKind.GROUP;
     const request = { kind, participants: await choice.resolve(), historyFull: !!field("history"), encrypted };
     const [details, permissions] = [{ title: field("title") }, field("public") ? { public: true } : undefined];
-    const { conversation, leftOut } = await client.create({ ...request, details, permissions }).catch(async (error) => {
-      // During a rolling upgrade the title needs a call of its own.
-      if (Object(error).reason !== "NOT_BUILT" || permissions) throw error;
-      const created = await client.create(request);
-      await client.update({ conversation: created.conversation, details }).catch(chat.report);
-      return created;
-    });
+    const { conversation, leftOut } = await client.create({ ...request, details, permissions });
     onClose();
     chat.open(conversation);
     if (leftOut.length) chat.report(t.people.leftOut(leftOut.map(people.label)));

@@ -10,13 +10,16 @@ import { Confirm } from "../parts/confirm.js";
 /** No key file is larger, even in UTF-16. */
 const MAX_FILE_BYTES = 65_536;
 
-/** A text file in UTF-8, or in UTF-16 as PowerShell writes it. */
+/** Unlike `file.text()`, a `FileReader` also reads UTF-16, as PowerShell writes it. */
 async function textOf(file: File | undefined): Promise<string> {
   if (!file) return "";
   if (!file.size || file.size > MAX_FILE_BYTES)
     throw new Error(`${file.name} is not a key file: it has ${file.size} bytes.`);
-  const bytes = new Uint8Array(await file.arrayBuffer());
-  return new TextDecoder(bytes[0] === 0xff ? "utf-16le" : bytes[0] === 0xfe ? "utf-16be" : "utf-8").decode(bytes);
+  return new Promise((resolve, reject) => {
+    const reader = new FileReader();
+    reader.onloadend = () => (reader.error ? reject(reader.error) : resolve(String(reader.result)));
+    reader.readAsText(file);
+  });
 }
 
 function Setting(props: InputProps): VNode {

@@ -104,7 +104,7 @@ function ChangeAutoSplit({ now }: { now: AutoSplit }): VNode {
   );
 }
 
-/** Shows nothing while the settings cannot be read: brokers of an older release have none. */
+/** Shows nothing while the settings cannot be read. */
 export function AutoSplitCard(): VNode | null {
   const { value: now } = usePoll((options) => admin.getAutoSplit({}, options));
   if (!now) return null;

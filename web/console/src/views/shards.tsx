@@ -10,7 +10,7 @@ import { useLive } from "../live.js";
 import { Badge, Title } from "../parts/basic.js";
 import { Action } from "../parts/confirm.js";
 import { Pager, Table, usePages } from "../parts/table.js";
-import { lagOf, leaderOf, shardState, tellsReplicas } from "../picture.js";
+import { lagOf, leaderOf, shardState } from "../picture.js";
 
 const PAGE = 50;
 
@@ -89,7 +89,6 @@ function List({ shards }: { shards: ShardStatus[] }): VNode {
 }
 
 function Replicas({ shard }: { shard: ShardStatus }): VNode {
-  if (!tellsReplicas(shard)) return <span>{shard.voters.join(", ")}</span>;
   return (
     <ul class="chips">
       {[...new Set([...shard.voters, ...shard.learners])].map((broker) => {

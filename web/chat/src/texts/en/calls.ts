@@ -104,6 +104,5 @@ export const calls = {
     NO_TURN_SERVER: "This server has no TURN relay to hide your IP address. Turn that off in Settings to call",
     MEDIA_UNAVAILABLE: "The media server cannot be reached",
     NO_WEBRTC: "Calls need a browser with WebRTC, and a page that is served over HTTPS",
-    NOT_BUILT: "This server does not support calls yet",
   } as Record<string, string>,
 };

@@ -105,6 +105,5 @@ export const calls: Catalogue["calls"] = {
     NO_TURN_SERVER: "此服务器没有可隐藏 IP 地址的 TURN 中继。请在设置中关闭该选项后再呼叫",
     MEDIA_UNAVAILABLE: "无法连接媒体服务器",
     NO_WEBRTC: "通话需要支持 WebRTC 的浏览器，且页面须通过 HTTPS 提供",
-    NOT_BUILT: "此服务器尚不支持通话",
   },
 };

@@ -240,13 +240,6 @@ class StentorClient private constructor(private val native: NativeClient, privat
         dataOnly: Boolean = false,
     ): Unit = await { native.registerPush(provider, token, "", timeZone, language, credentials, dataOnly) }
 
-    /** The same with the device's language. Code that was compiled against 0.3.0 links to this overload. */
-    suspend fun registerPush(
-        provider: PushProvider,
-        token: String,
-        timeZone: String = TimeZone.getDefault().id,
-    ): Unit = registerPush(provider, token, timeZone, dataOnly = false)
-
     /** Removes this device's push token. */
     suspend fun unregisterPush(): Unit = await { native.unregisterPush() }
 
