@@ -287,8 +287,6 @@ async fn a_session_that_goes_on_needs_no_entry() {
 async fn a_new_device_takes_the_place_of_the_one_that_was_not_used_for_longest() {
     const KEPT: usize = 256;
     let cluster = Cluster::start(3, 1).await;
-    // Older rules refuse the device that is one too many.
-    crate::upgrade::rises(&cluster).await;
     let mut gateway = Gateway::attach(cluster.dialler(leader(&cluster, 0).await)).await.unwrap();
     let open = |n: u64| {
         let (app, ann) = (AppId::new(APP).unwrap(), UserId::new("ann").unwrap());

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use stentor_broker::status;
 use stentor_proto::{
-    ids::{ApplyLevel, Slot},
+    ids::Slot,
     v1::{
         AutoSplit, GetAutoSplitRequest, MoveReplicaRequest, SetAutoSplitRequest, ShardStatus, SplitShardRequest,
         SplitShardResponse, admin_client::AdminClient,
@@ -81,14 +81,13 @@ async fn a_split_is_previewed_made_once_and_refused_for_bad_input() {
 #[ignore = "slow: make split-test"]
 async fn an_upgraded_cluster_splits_only_when_allowed_and_down_to_a_single_slot() {
     let mut cluster = Cluster::configure(1, 1);
-    cluster.start_older(0, ApplyLevel(4)).await;
+    cluster.start_older(0).await;
     cluster.ready().await;
     let soon = SetAutoSplitRequest { delay_ms: Some(100), ..Default::default() };
-    assert_eq!(split(&cluster, 1, 16_384, false).await, Err("NOT_BUILT".to_owned()));
-    assert_eq!(set(&cluster, soon).await, Err("NOT_BUILT".to_owned()));
+    set(&cluster, SetAutoSplitRequest { enabled: Some(false), ..soon }).await.unwrap();
     cluster.halt(0).await;
     cluster.start_one(0).await;
-    assert!(!eventually("level 5", || async { set(&cluster, soon).await.ok() }).await.enabled);
+    assert!(!eventually("the upgrade", || async { set(&cluster, soon).await.ok() }).await.enabled);
     set(&cluster, SetAutoSplitRequest { enabled: Some(true), ..soon }).await.unwrap();
     shards(&cluster, 2).await;
     for (count, end_slot) in (3..).zip((1..14).rev().map(|bits| 1_u32 << bits)) {

@@ -1,112 +1,114 @@
-//! Tests that the apply level rises only when every broker supports it and no operator holds it, also across restarts.
+//! Tests the start of a broker in a cluster below the oldest supported apply level, and the hold.
 
-use stentor_engine::apply::{LEVEL, RELEASED};
-use stentor_proto::{
-    ids::ApplyLevel,
-    v1::{
-        CreateLinkRequest, ScheduleRequest, Send, UpgradeAction, UpgradeRequest, UpgradeResponse,
-        admin_client::AdminClient, conversations_client::ConversationsClient, messages_client::MessagesClient,
-    },
-};
-use stentor_transport::status;
-use tonic::Status;
+use stentor_broker::{Environment, ReadyError};
+use stentor_engine::{apply::LEVEL, rules::LEVEL_5};
+use stentor_proto::v1::{UpgradeAction, UpgradeRequest, UpgradeResponse, admin_client::AdminClient};
 
-use crate::support::{Cluster, agree, bodies, eventually, with_token};
+use crate::support::{Cluster, DEADLINE, agree, bodies, eventually, with_token};
 
-async fn upgrade(cluster: &Cluster, n: usize, action: UpgradeAction) -> Result<UpgradeResponse, Status> {
+async fn upgrade(cluster: &Cluster, n: usize, action: UpgradeAction) -> UpgradeResponse {
     let token = cluster.token("operator", None, true);
     let request = with_token(UpgradeRequest { action: action as i32 }, &token);
-    Ok(AdminClient::new(cluster.api(n)).upgrade(request).await?.into_inner())
+    AdminClient::new(cluster.api(n)).upgrade(request).await.unwrap().into_inner()
 }
 
-async fn told(cluster: &Cluster, n: usize) -> UpgradeResponse {
-    upgrade(cluster, n, UpgradeAction::Unspecified).await.unwrap()
+async fn level(cluster: &Cluster, n: usize) -> u32 {
+    upgrade(cluster, n, UpgradeAction::Unspecified).await.active_level
 }
 
-async fn waits_for(cluster: &Cluster, what: &str) {
-    let waits = || async { told(cluster, 0).await.waits_for.contains(what).then_some(()) };
-    eventually(what, waits).await;
-    assert_eq!(told(cluster, 0).await.active_level, RELEASED.0);
-}
-
-pub(crate) async fn rises(cluster: &Cluster) {
-    for n in 0..3 {
-        let risen = || async { (told(cluster, n).await.active_level == LEVEL.0).then_some(()) };
-        eventually("the level has risen everywhere", risen).await;
-    }
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_new_cluster_follows_the_newest_rules_from_the_start() {
-    let cluster = Cluster::start(3, 2).await;
-    let told = told(&cluster, 1).await;
-    assert_eq!((told.active_level, told.newest_level, told.waits_for.as_str()), (LEVEL.0, LEVEL.0, ""));
-    cluster.stop().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_level_rises_with_the_last_broker_and_not_while_it_is_held() {
+/// Three brokers of an older release, and a conversation with one message.
+async fn old_cluster() -> (Cluster, String) {
     let mut cluster = Cluster::configure(3, 2);
     for n in 0..3 {
-        cluster.start_older(n, RELEASED).await;
+        cluster.start_older(n).await;
     }
     cluster.ready().await;
     let ann = cluster.caller(0, "ann");
     let tea = ann.create("tea", &["bob"]).await.unwrap();
     ann.send(&tea, "1", "before").await.unwrap();
-    for n in 0..2 {
-        cluster.halt(n).await;
-        cluster.start_ready(n).await;
-    }
-    waits_for(&cluster, "broker 3 runs an older release").await;
-    upgrade(&cluster, 1, UpgradeAction::Hold).await.unwrap();
-    cluster.halt(2).await;
-    waits_for(&cluster, "broker 3 does not answer").await;
-    cluster.start_ready(2).await;
-    waits_for(&cluster, "until it is finalized").await;
-    // What was held stays held over a restart.
-    cluster.halt(1).await;
-    cluster.start_ready(1).await;
-    waits_for(&cluster, "until it is finalized").await;
-    ann.send(&tea, "2", "held").await.unwrap();
-    upgrade(&cluster, 2, UpgradeAction::Finalize).await.unwrap();
-    rises(&cluster).await;
-    ann.send(&tea, "3", "after").await.unwrap();
+    (cluster, tea)
+}
+
+async fn halt_all(cluster: &mut Cluster) {
     for n in 0..3 {
         cluster.halt(n).await;
-        cluster.start_one(n).await;
     }
-    cluster.ready().await;
-    rises(&cluster).await;
-    let items = ann.all(&tea, true).await.unwrap();
-    let texts: Vec<_> = bodies(&tea, &items).into_iter().map(|(_, text)| text).filter(|t| !t.is_empty()).collect();
-    assert_eq!(texts, ["before", "held", "after"]);
+}
+
+/// Why a broker stops before it is ever ready.
+async fn failure(cluster: &mut Cluster, n: usize) -> String {
+    let ready = cluster.brokers[n].as_ref().unwrap().ready(DEADLINE).await;
+    cluster.halt(n).await;
+    match ready {
+        Err(ReadyError::Failed(why)) => why,
+        other => panic!("{other:?}"),
+    }
+}
+
+async fn continues(cluster: Cluster, tea: &str) {
+    let ann = cluster.caller(0, "ann");
+    ann.send(tea, "2", "after").await.unwrap();
+    let texts = bodies(tea, &ann.all(tea, true).await.unwrap()).into_iter().map(|(_, text)| text);
+    assert_eq!(texts.filter(|text| !text.is_empty()).collect::<Vec<_>>(), ["before", "after"]);
     agree(&cluster).await;
     cluster.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn at_level_4_a_repeat_has_no_second_effect() {
-    let mut cluster = Cluster::configure(3, 2);
+async fn a_new_cluster_has_the_newest_level_and_keeps_a_hold_across_a_restart() {
+    let mut cluster = Cluster::start(3, 2).await;
+    let status = upgrade(&cluster, 1, UpgradeAction::Hold).await;
+    assert_eq!((status.active_level, status.newest_level, status.waits_for.as_str()), (LEVEL.0, LEVEL.0, ""));
+    cluster.halt(2).await;
+    cluster.start_in(2, Environment { finalizes_upgrade: true, ..Environment::default() }).await;
+    cluster.ready().await;
+    assert!(upgrade(&cluster, 2, UpgradeAction::Unspecified).await.nodes[2].held);
+    let is_finalized = || async { (!upgrade(&cluster, 2, UpgradeAction::Finalize).await.held).then_some(()) };
+    eventually("the hold ends", is_finalized).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn beside_an_older_release_a_broker_stops_and_its_predecessor_can_return() {
+    let (mut cluster, tea) = old_cluster().await;
+    cluster.halt(2).await;
+    cluster.start_one(2).await;
+    let why = failure(&mut cluster, 2).await;
+    assert!(why.contains("upgrade to 0.4.0 first, or stop all nodes"), "{why}");
+    cluster.start_older(2).await;
+    cluster.ready().await;
+    assert_eq!(level(&cluster, 2).await, LEVEL_5.0);
+    continues(cluster, &tea).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn after_a_stop_of_all_brokers_a_majority_raises_the_level() {
+    let (mut cluster, tea) = old_cluster().await;
+    halt_all(&mut cluster).await;
     cluster.start_one(0).await;
+    cluster.start_ready(1).await;
+    assert_eq!([level(&cluster, 0).await, level(&cluster, 1).await], [LEVEL.0; 2]);
+    cluster.start_ready(2).await;
+    continues(cluster, &tea).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_held_cluster_starts_only_when_it_is_finalized() {
+    let (mut cluster, tea) = old_cluster().await;
+    upgrade(&cluster, 0, UpgradeAction::Hold).await;
+    halt_all(&mut cluster).await;
+    for n in 0..3 {
+        cluster.start_one(n).await;
+    }
+    let why = failure(&mut cluster, 0).await;
+    assert!(why.contains("stentor admin upgrade finalize") && why.contains("--finalize-upgrade"), "{why}");
     for n in 1..3 {
-        cluster.start_older(n, ApplyLevel(4)).await;
+        cluster.halt(n).await;
+    }
+    for n in 0..3 {
+        cluster.start_in(n, Environment { finalizes_upgrade: true, ..Environment::default() }).await;
     }
     cluster.ready().await;
-    eventually("level 4", || async { (told(&cluster, 0).await.active_level == 4).then_some(()) }).await;
-    let ann = cluster.caller(0, "ann");
-    let conversation = ann.create("tea", &[]).await.unwrap();
-    let link = CreateLinkRequest { conversation: conversation.clone(), client_id: "k".into(), ..Default::default() };
-    let create = async || ConversationsClient::new(cluster.api(0)).create_link(ann.request(link.clone())).await;
-    // Each broker hears of the level by itself.
-    eventually("a link is created", || async { create().await.ok() }).await;
-    let refusal = status::to_refusal(&create().await.unwrap_err()).unwrap();
-    assert!(refusal.reason == "CLIENT_ID_REUSED" && refusal.message.contains("level 5"), "{refusal:?}");
-
-    let message = Some(Send { conversation, text: "later".into(), ..Default::default() });
-    let at_ms = std::time::UNIX_EPOCH.elapsed().unwrap().as_millis() as u64 + 3_600_000;
-    let later = ScheduleRequest { message, at_ms, client_id: "k".into() };
-    let schedule = async || MessagesClient::new(cluster.api(0)).schedule(ann.request(later.clone())).await.unwrap();
-    assert_eq!(schedule().await.into_inner(), schedule().await.into_inner());
-    cluster.stop().await;
+    assert_eq!(level(&cluster, 1).await, LEVEL.0);
+    continues(cluster, &tea).await;
 }

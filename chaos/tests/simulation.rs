@@ -168,7 +168,7 @@ fn commits_keep_their_order() {
     }
 }
 
-/// Even seeds upgrade from apply level 4. `STENTOR_SEEDS` runs others.
+/// Even seeds upgrade from apply level 5. `STENTOR_SEEDS` runs others.
 #[test]
 fn revocations_keep_tokens_out() {
     for report in seeds_or(0..4).map(|seed| run(seed, &Plan::of_revocations(seed % 2 == 0))) {

@@ -7,7 +7,7 @@ use stentor_engine::{effect::Outcome, placement::SlotMap};
 use stentor_gossip::Gossip;
 use stentor_proto::{
     Bytes,
-    ids::{AppId, ApplyLevel, ShardId},
+    ids::{AppId, ShardId},
     internal::{Heads, Lookup, Outcomes, Read, UserAccessRow, gateway_frame::Frame, lookup_done},
     reason::Reason,
     v1::{ConversationState, CopyFileRequest, File, HistoryResponse, Refusal, Safeguards, SubscribeRequest},
@@ -106,10 +106,6 @@ impl Cluster for Core {
 
     fn slots(&self) -> Arc<SlotMap> {
         self.slot_map()
-    }
-
-    fn level(&self) -> ApplyLevel {
-        Core::level(self)
     }
 
     fn instance(&self) -> u64 {

@@ -22,7 +22,7 @@ use stentor_files::inspect::Inspector;
 use stentor_gossip::{Gossip, Watch};
 use stentor_proto::{
     Bytes,
-    ids::{AppId, ApplyLevel, BrokerId, ConversationId, DeviceId, Seq, SessionNo, ShardId, UserId},
+    ids::{AppId, BrokerId, ConversationId, DeviceId, Seq, SessionNo, ShardId, UserId},
     internal::{BrokerBatch, BrokerFrame, broker_frame, gateway_frame::Frame},
     reason::Reason,
     v1,
@@ -90,8 +90,6 @@ struct View {
     brokers: Arc<[Broker]>,
     /// Where brokers serve the public API.
     apis: Vec<Address>,
-    /// The rules that the cluster follows.
-    level: ApplyLevel,
     safeguards: v1::Safeguards,
     /// As in `PlacementView`.
     instance: u64,

@@ -37,8 +37,6 @@ pub mod push_queries;
 pub mod reason;
 pub mod record;
 #[cfg(feature = "server")]
-pub mod released_lookups;
-#[cfg(feature = "server")]
 pub mod rtc_queries;
 #[cfg(feature = "server")]
 pub mod search_queries;

@@ -11,7 +11,6 @@ use rustix::{
     fs::{Mode, OFlags},
     process::{Resource, getrlimit},
 };
-use stentor_proto::ids::ApplyLevel;
 
 use crate::db::KeyRange;
 
@@ -21,8 +20,6 @@ pub(crate) const BLOCK_CACHE_BYTES: usize = 64 << 20;
 const CACHE_BYTES_PER_TABLE: u64 = 64 << 10;
 const MIN_OPEN_FILES: i32 = 512;
 
-/// Releases below this level cannot read zstd. A start that the cluster's level prevents must leave their directories readable.
-pub(crate) const ZSTD_SINCE: ApplyLevel = ApplyLevel(6);
 /// The fastest level that has entropy coding, since erasure rewrites these tables often.
 pub(crate) const ZSTD: [(&str, &str); 2] =
     [("bottommost_compression", "kZSTD"), ("bottommost_compression_opts", "{level=1;enabled=true}")];

@@ -7,7 +7,7 @@ use std::{fs, path::Path};
 use openraft::storage::RaftLogStorage;
 use stentor_engine::{command, conversation::relate::relate, key::Entity};
 use stentor_proto::{
-    ids::{ApplyLevel, ConversationId, DeviceId, Seq, ShardId, UserId},
+    ids::{ConversationId, DeviceId, Seq, ShardId, UserId},
     internal::{Actor, Command, Create, Hold, Relate, Send},
     record,
     v1::{ConversationKind, Relation},
@@ -194,8 +194,8 @@ async fn tables_use_zstd_from_level_6_and_lose_deleted_texts() {
         let files = fs::read_dir(dir.path().join("state")).unwrap().map(|file| fs::read(file.unwrap().path()));
         files.flatten().any(|bytes| String::from_utf8_lossy(&bytes).contains(&text))
     };
-    for (seq, level, expected) in [(2, 5, (true, 1)), (3, 6, (false, 1)), (4, 6, (false, 0))] {
-        assert_eq!(store.enable_formats(ApplyLevel(level)).await, level == 6);
+    for (seq, has_zstd, expected) in [(2, false, (true, 1)), (3, true, (false, 1)), (4, true, (false, 0))] {
+        assert!(!has_zstd || store.enable_zstd().await);
         replica.command(seq + 3, &about(seq, Relation::Deleted, "")).await;
         leave_the_files(&store, &mut replica).await;
         assert_eq!((is_literal(), files_with(dir.path(), &text)), expected, "after the deletion of {seq}");

@@ -242,15 +242,15 @@ fn a_snapshot_that_does_not_fit_is_refused_and_the_store_goes_on() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn received_tables_use_zstd_from_level_6() {
+async fn received_tables_use_zstd_once_it_is_enabled() {
     let from = Place::real();
     let sender = from.open();
     let (leader, rows) = leader(&sender, 20).await;
-    for level in [5, 6] {
+    for is_enabled in [false, true] {
         let to = Place::real();
         let Place::Real(dir) = &to else { unreachable!() };
         let store = open_receiver(&to);
-        store.enable_formats(stentor_proto::ids::ApplyLevel(level)).await;
+        assert!(!is_enabled || store.enable_zstd().await);
         let mut follower = Replica::open(&store, 1, SLOTS).await;
         install(attempt(&store, &rows, TRANSFER, usize::MAX).await.0, &mut follower).await;
         let mut paths = fs::read_dir(dir.path().join("state")).unwrap().map(|file| file.unwrap().path());
@@ -258,7 +258,7 @@ async fn received_tables_use_zstd_from_level_6() {
             let bytes = crate::support::tables::decompressed(path).len() as u64;
             fs::metadata(path).is_ok_and(|file| bytes > file.len())
         };
-        assert_eq!(paths.any(|path| has_zstd(&path)), level == 6);
+        assert_eq!(paths.any(|path| has_zstd(&path)), is_enabled);
         assert_eq!(follower.shard.reader.verify().await.unwrap(), leader.shard.reader.verify().await.unwrap());
     }
 }

@@ -58,7 +58,7 @@ impl AppKeys {
     }
 
     /// Whether the section has a token rule.
-    pub(crate) fn has_rules(&self) -> bool {
+    fn has_rules(&self) -> bool {
         !is_default(&self.written_rules())
     }
 

@@ -17,6 +17,8 @@ pub struct Environment {
     pub observer: Option<Arc<dyn Observer>>,
     /// The newest apply level that it says it knows, where it stands for an older release.
     pub level: Option<ApplyLevel>,
+    /// Whether it ends a hold that keeps the cluster below the oldest supported level, instead of stopping.
+    pub finalizes_upgrade: bool,
     /// The checks of push tokens and credentials, if the build has that extension.
     pub push_checks: Option<stentor_api::PushChecks>,
     /// The methods of `Admin` that would configure a part which the build lacks. They are refused with `NOT_BUILT`.

@@ -1,21 +1,21 @@
-//! The apply level that this build supports and the one that is active in the cluster.
+//! The apply levels that this build supports and the one that the cluster follows.
 
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
-use stentor_engine::apply::{LEVEL, RELEASED};
+use stentor_engine::{apply::LEVEL, upgrade::OLDEST};
 use stentor_proto::ids::ApplyLevel;
 
 /// Apply levels, as this broker knows them.
 pub(crate) struct Levels {
     newest: ApplyLevel,
-    active: AtomicU32,
+    stored: AtomicU32,
     is_founder: AtomicBool,
 }
 
 impl Levels {
     /// `newest` where it is not this build's.
     pub(crate) fn new(newest: Option<ApplyLevel>) -> Self {
-        Self { newest: newest.unwrap_or(LEVEL), active: AtomicU32::new(RELEASED.0), is_founder: AtomicBool::new(false) }
+        Self { newest: newest.unwrap_or(LEVEL), stored: AtomicU32::new(0), is_founder: AtomicBool::new(false) }
     }
 
     /// The newest that this broker knows.
@@ -23,9 +23,25 @@ impl Levels {
         self.newest
     }
 
-    /// The one that the cluster follows.
+    /// The lowest at which this broker serves.
+    pub(crate) fn oldest(&self) -> ApplyLevel {
+        OLDEST.min(self.newest)
+    }
+
+    /// The level in this broker's copy of the meta shard; 0 until that is loaded.
+    pub(crate) fn stored(&self) -> ApplyLevel {
+        ApplyLevel(self.stored.load(Ordering::Relaxed))
+    }
+
+    /// The level of the entries that this broker proposes.
     pub(crate) fn active(&self) -> ApplyLevel {
-        ApplyLevel(self.active.load(Ordering::Relaxed))
+        self.stored().max(self.oldest())
+    }
+
+    /// The gate of `stentor_engine::upgrade`. While it is closed, the broker is not ready, accepts no user's token, and
+    /// proposes only what founds, raises or rescues the cluster, since an older broker may still have to apply its entries.
+    pub(crate) fn is_supported(&self) -> bool {
+        self.stored() >= self.oldest()
     }
 
     /// Whether this process took part in founding the cluster.
@@ -37,8 +53,8 @@ impl Levels {
         self.is_founder.store(true, Ordering::Relaxed);
     }
 
-    /// The meta shard says so.
+    /// Notes the level of a view of the meta shard.
     pub(crate) fn heard(&self, level: ApplyLevel) {
-        self.active.fetch_max(level.0, Ordering::Relaxed);
+        self.stored.fetch_max(level.0, Ordering::Relaxed);
     }
 }

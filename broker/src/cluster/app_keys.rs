@@ -10,12 +10,7 @@ use std::{
 };
 
 use futures_util::future::join_all;
-use stentor_engine::{
-    apply::LEVEL,
-    command,
-    effect::Outcome,
-    rules::{LEVEL_5, Rules},
-};
+use stentor_engine::{apply::LEVEL, command, effect::Outcome, rules::Rules};
 use stentor_proto::{
     ids::{AppId, META_SHARD},
     internal::{FetchKeysRequest, SigningKey, broker_client::BrokerClient},
@@ -63,8 +58,6 @@ enum NoKeys {
     NoDiscovery(String),
     #[error("the provider calls itself {0:?}; `issuer` must be exactly that")]
     OtherIssuer(String),
-    #[error("its token rules need apply level 5; finish the upgrade")]
-    RulesTooNew,
     #[error("it has no key that can verify tokens")]
     Empty,
     #[error("it has more than {0} keys")]
@@ -130,9 +123,6 @@ async fn store_rules(node: &Node, of: &AppKeys, config: Option<AppConfig>) -> Re
     };
     if stored == Some(&wanted) {
         return Ok(());
-    }
-    if node.levels.active() < LEVEL_5 {
-        return if of.has_rules() { Err(NoKeys::RulesTooNew) } else { Ok(()) };
     }
     let app = AppId::new(&of.app).map_err(|bad| NoKeys::Refused(bad.to_string()))?;
     let put = command::put_app_config(&app, AppConfig { tokens: Some(wanted), ..AppConfig::default() });

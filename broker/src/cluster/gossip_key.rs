@@ -42,7 +42,7 @@ pub(crate) async fn start(
     stentor_gossip::start(host, &config.gossip, (peer, config.seeds()), card, tasks).await
 }
 
-/// Gives the cluster its first key, when this broker leads the meta shard and all brokers know that there are keys.
+/// Gives the cluster its first key, when this broker leads the meta shard.
 pub(crate) async fn keep_key(node: Arc<Node>) {
     let mut view = node.meta.watch();
     loop {
@@ -50,9 +50,7 @@ pub(crate) async fn keep_key(node: Arc<Node>) {
         let leads = || node.replicas.get(META_SHARD).is_some_and(|meta| meta.ready());
         if lacks && leads() {
             let made = command::put_gossip_key(new_key(&node.host, ""), Bytes::new());
-            if may_propose(&node, &made)
-                && let Err(refusal) = router::commit(&node, META_SHARD, &made).await
-            {
+            if let Err(refusal) = router::commit(&node, META_SHARD, &made).await {
                 tracing::debug!(reason = refusal.reason, "there is no gossip key yet");
             }
         }
@@ -72,17 +70,10 @@ pub(crate) async fn rotate_key(node: &Node, client_id: &str) -> Result<(), Refus
     }
     let newest = view.gossip_keys.first().cloned().unwrap_or_default();
     let made = command::put_gossip_key(new_key(&node.host, client_id), newest);
-    if !may_propose(node, &made) {
-        return Err(Reason::NotBuilt.with("not before all brokers are upgraded"));
-    }
     // This broker has not seen the newest key yet, which may be that of an earlier attempt.
     let is_stale = |refusal: &Refusal| refusal.reason == Reason::WrongVersion.code();
     let stale = || Reason::Unavailable.with("the gossip key has just changed; try again");
     router::commit(node, META_SHARD, &made).await.map_err(|refusal| if is_stale(&refusal) { stale() } else { refusal })
-}
-
-fn may_propose(node: &Node, made: &Command) -> bool {
-    command::since(made) <= node.levels.active()
 }
 
 fn new_key(host: &Host, client_id: &str) -> Bytes {

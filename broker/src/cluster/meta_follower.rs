@@ -194,10 +194,12 @@ async fn write_rows(node: &Node, meta: &HostedShard, bootstrap: &Bootstrap) -> R
     for (place, command) in founding_commands(&node.config, bootstrap)?.into_iter().enumerate() {
         if place == 1 {
             // The cluster has its name. With its placement it is there, and should follow the newest rules by then.
-            upgrade_task::step(node, meta).await;
-            write_safeguards(meta, bootstrap).await?;
+            if !upgrade_task::step(node, meta).await {
+                return Err("its apply level has not risen".into());
+            }
+            write_safeguards(node, meta, bootstrap).await?;
         }
-        match meta.proposer.call(command::encode(&command), 1).await.as_deref() {
+        match meta.proposer.call_at(node.levels.active(), command::encode(&command)).await.as_deref() {
             Ok([Outcome::Refused { reason: Reason::WrongVersion | Reason::AlreadyExists, .. }]) => {}
             Ok([Outcome::Refused { reason, .. }]) => return Err(format!("refused: {}", reason.code())),
             Ok(_) => {}
@@ -208,13 +210,13 @@ async fn write_rows(node: &Node, meta: &HostedShard, bootstrap: &Bootstrap) -> R
 }
 
 /// Must succeed before the placement is written: from then on, brokers serve calls.
-async fn write_safeguards(meta: &HostedShard, bootstrap: &Bootstrap) -> Result<(), String> {
+async fn write_safeguards(node: &Node, meta: &HostedShard, bootstrap: &Bootstrap) -> Result<(), String> {
     if !bootstrap.isolate_apps && !bootstrap.people_rates {
         return Ok(());
     }
     let (isolate_apps, people_rates) = (Some(bootstrap.isolate_apps), Some(bootstrap.people_rates));
     let command = command::put_safeguards(SetSafeguardsRequest { isolate_apps, people_rates });
-    match meta.proposer.call_at(command::since(&command), command::encode(&command)).await.as_deref() {
+    match meta.proposer.call_at(node.levels.active(), command::encode(&command)).await.as_deref() {
         Ok([Outcome::Done]) => Ok(()),
         other => Err(format!("{other:?}")),
     }

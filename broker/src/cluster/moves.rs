@@ -88,10 +88,10 @@ pub(crate) async fn run(node: Arc<Node>) {
     }
 }
 
-/// The picture of the cluster, if this broker leads the meta shard and all brokers know how replicas move.
+/// The view of the cluster, if this broker leads the meta shard.
 pub(super) fn in_charge(node: &Node) -> Option<Arc<MetaView>> {
     let leads = node.replicas.get(META_SHARD).is_some_and(|meta| meta.ready());
-    node.meta.view().filter(|view| leads && view.level >= command::since(&command::put_zone(1, "")))
+    node.meta.view().filter(|_| leads)
 }
 
 pub(super) async fn propose(node: &Node, command: &Command) -> Result<(), Refusal> {
@@ -148,7 +148,7 @@ async fn go_on(node: &Node, view: &MetaView) -> bool {
     if !begun.is_empty() {
         // The members' leaders go where there are fewer.
         node.moves.leaders.store(true, Ordering::Relaxed);
-        match propose(node, &command::change_placement(&view.placement, shards, view.level)).await {
+        match propose(node, &command::change_placement(&view.placement, shards)).await {
             Ok(()) => begun.iter().for_each(|step| tell(view, step)),
             Err(refusal) => tracing::debug!(reason = refusal.reason, "replicas do not move yet"),
         }

@@ -11,7 +11,6 @@ use stentor_engine::{
     apply::LEVEL,
     command, limits, placement,
     planner::{self, Broker, Duty},
-    rules::LEVEL_5,
     usage::Usage,
 };
 use stentor_proto::{
@@ -88,8 +87,7 @@ impl Cluster {
 
     /// Brings a placement to all gateways. Returns the bytes of its command and of one gateway's messages.
     fn publish(&mut self, shards: Vec<ShardPlacement>, samples: &mut Samples) -> (usize, usize) {
-        let [whole, entry] = [LEVEL_5, LEVEL]
-            .map(|level| command::change_placement(&self.view.placement, shards.clone(), level).encoded_len());
+        let entry = command::change_placement(&self.view.placement, shards.clone()).encoded_len();
         let info = |it: &Broker| {
             let name = format!("broker-{}", it.id.broker);
             BrokerInfo { broker: it.id.broker.0, peer: format!("{name}:7411"), api: format!("{name}:7412"), name }
@@ -112,7 +110,6 @@ impl Cluster {
         let gateways = self.streams.len() / STREAMS_PER_GATEWAY;
         let views: usize = leaders.into_iter().map(|leaders| self.view.to_proto(leaders).encoded_len()).sum();
         samples.add("bytes to each broker", entry as u128);
-        samples.add("bytes to each broker, as a whole placement", whole as u128);
         samples.add("bytes to each gateway", (bytes / gateways) as u128);
         samples.add("bytes to each gateway, as whole views", views as u128);
         samples.add("µs of a broker to encode for all gateways", encoding.as_micros() / STREAMS_PER_GATEWAY as u128);

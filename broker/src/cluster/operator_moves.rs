@@ -87,7 +87,7 @@ pub(crate) async fn move_one(node: &Node, shard: ShardId, from: &str, to: &str) 
     let step = checked_move(node, &view, shard, from, to).await?;
     let mut shards = view.placement.shards.clone();
     planner::carry_out(&mut shards, &step);
-    propose(node, &command::change_placement(&view.placement, shards, view.level)).await.map_err(|refusal| {
+    propose(node, &command::change_placement(&view.placement, shards)).await.map_err(|refusal| {
         // Somebody else's change was faster.
         if refusal.reason == Reason::WrongVersion.code() { Reason::MoveUnderWay.refusal() } else { refusal }
     })?;

@@ -156,7 +156,8 @@ impl Readiness {
     /// Whether the cluster is made, the broker has caught up since its start, and every replica here knows a leader.
     pub(crate) fn is_ready(&mut self, node: &Node) -> bool {
         let Some(view) = node.meta.view() else { return false };
-        if node.failed.borrow().is_some() || node.stop.is_cancelled() || node.catching_up.lock().is_some() {
+        let is_starting = node.catching_up.lock().is_some() || !node.levels.is_supported();
+        if is_starting || node.failed.borrow().is_some() || node.stop.is_cancelled() {
             return false;
         }
         let all = node.replicas.all();

@@ -42,7 +42,7 @@ pub(super) async fn note_locations(node: &Node, view: &MetaView) -> bool {
         let Ok(broker) = view.find(&card.name) else { continue };
         let zone = (view.zone(broker) != card.zone).then(|| command::put_zone(broker.0, &card.zone));
         let is_new = view.region(broker) != card.region && !is_pinned(view, broker, &card.region);
-        let region = (is_new && view.level >= regions::SINCE).then(|| command::put_region(broker.0, &card.region));
+        let region = is_new.then(|| command::put_region(broker.0, &card.region));
         for command in zone.into_iter().chain(region) {
             // The next look repeats what was refused.
             has_changed |= moves::propose(node, &command).await.is_ok();
@@ -124,11 +124,6 @@ pub(super) fn preferred(view: &MetaView, mut shards: Vec<ShardPlacement>) -> Vec
 pub(crate) async fn set(node: &Node, request: SetRegionsRequest) -> Result<(), Refusal> {
     let _one = node.moves.changing.lock().await;
     let view = moves::in_charge(node).ok_or(Reason::Unavailable)?;
-    if view.level < regions::SINCE {
-        return Err(
-            Reason::NotBuilt.with("regions need apply level 6: upgrade all brokers, see `admin upgrade status`")
-        );
-    }
     let command = command::put_regions(request.clone());
     command::validate(&command)?;
     let mut leaders = request.leaders.iter().flat_map(|list| &list.regions);

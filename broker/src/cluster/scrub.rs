@@ -15,10 +15,10 @@ const ACTIVE: Duration = Duration::from_secs(10);
 
 /// Runs until the broker stops.
 pub(crate) async fn run(node: Arc<Node>) {
-    let mut has_formats = false;
+    let mut has_zstd = false;
     loop {
-        if !has_formats && let Some(level) = node.meta.view().map(|view| view.level) {
-            has_formats = node.store.enable_formats(level).await;
+        if !has_zstd && node.levels.is_supported() {
+            has_zstd = node.store.enable_zstd().await;
         }
         let pause = match node.store.scrub(policy(&node), node.host.wall_ms()).await {
             Ok(pause) => pause,

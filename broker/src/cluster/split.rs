@@ -110,7 +110,7 @@ async fn take(node: Arc<Node>, hosted: Arc<HostedShard>, step: Step) -> ShardId 
                 hosted.idle.wake();
                 hosted.expect_split(split.slot as u16);
                 node.hook.split_reached(shard, SplitStep::Proposed);
-                hosted.proposer.call_at(split::SINCE, command::encode(&split::split(split))).await.is_ok()
+                hosted.proposer.call(command::encode(&split::split(split)), 1).await.is_ok()
             }
             Step::Finish(split) => finish(&node, shard, split).await,
             Step::Purge => {

@@ -107,7 +107,7 @@ fn answers(node: &Node, broker: BrokerId) -> bool {
 
 /// Proposes the placement that begins these splits, unless another change has come first.
 async fn begin(node: &Node, view: &MetaView, shards: Vec<ShardPlacement>, planned: &[Planned]) -> Result<(), Refusal> {
-    moves::propose(node, &command::change_placement(&view.placement, shards, view.level)).await?;
+    moves::propose(node, &command::change_placement(&view.placement, shards)).await?;
     for Planned { shard, split: Split { child, slot }, cause } in planned {
         let (shard, child, slot, cause) = (shard.0, *child, *slot, cause.name());
         node.metrics.splits.get_or_create(&[("cause", cause)]).inc();
@@ -121,9 +121,6 @@ async fn begin(node: &Node, view: &MetaView, shards: Vec<ShardPlacement>, planne
 
 /// Refuses while no shard at all may be split.
 pub(crate) fn check_cluster(view: &MetaView) -> Result<(), Refusal> {
-    if view.level < split::SINCE {
-        return Err(Reason::NotBuilt.with("splits need apply level 5: upgrade all brokers, see `admin upgrade status`"));
-    }
     if view.restoring != 0 {
         return Err(Reason::CannotSplit.with("a restore is unfinished"));
     }

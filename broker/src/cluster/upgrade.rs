@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use futures_util::future::join_all;
 use stentor_engine::{
     command,
-    upgrade::{self, Step, Support},
+    upgrade::{self, OLDEST_RELEASE, Step, Support, Waiting},
 };
 use stentor_proto::{
     ids::{BrokerId, META_SHARD},
@@ -14,7 +14,6 @@ use stentor_proto::{
     reason::Reason,
     v1::{Refusal, UpgradeNode, UpgradeResponse},
 };
-use tonic::Code;
 
 use super::ask::{self, Told};
 use crate::{network::Links, node::Node, replica::shard::HostedShard};
@@ -30,8 +29,10 @@ const RISE_TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) async fn run(node: Arc<Node>) {
     let mut view = node.meta.watch();
     loop {
-        let level = view.borrow_and_update().as_ref().map(|view| view.level);
-        let may_rise = level.is_some_and(|level| level < node.levels.newest());
+        let may_rise = view.borrow_and_update().is_some() && node.levels.stored() < node.levels.newest();
+        if may_rise && let Err(why) = check_gate(&node).await {
+            return node.fail(&why);
+        }
         if may_rise && let Some(meta) = node.replicas.get(META_SHARD).filter(|meta| meta.ready()) {
             step(&node, &meta).await;
         }
@@ -42,23 +43,55 @@ pub(crate) async fn run(node: Arc<Node>) {
     }
 }
 
-/// Asks all brokers what they know, and raises the level if it may rise.
-pub(crate) async fn step(node: &Node, meta: &HostedShard) {
+/// Fails if the cluster is below the oldest supported level, and cannot rise without the operator.
+async fn check_gate(node: &Node) -> Result<(), String> {
+    if node.levels.is_supported() {
+        return Ok(());
+    }
+    // Until the copy of the meta shard has caught up, it may only lack the raise.
+    let is_current = *node.meta_recovered.borrow();
+    let Step::Blocked(by) = decide(node, &ask::ask_all(node).await).await else { return Ok(()) };
+    let problem = format!("UNSUPPORTED_VERSION: the cluster follows apply level {}", node.levels.stored());
+    match by {
+        Waiting::Held if node.environment.finalizes_upgrade => {
+            hold_here(node, false).await.map_err(|refusal| refusal.message)?;
+            hold_others(&node.links, false).await;
+            Ok(())
+        }
+        Waiting::Held if is_current => Err(format!(
+            "{problem}, which is held: run `stentor admin upgrade finalize` first, or start the brokers with --finalize-upgrade"
+        )),
+        Waiting::Older(broker) if is_current => Err(format!(
+            "{problem}, and {} runs an older release: upgrade to {OLDEST_RELEASE} first, or stop all nodes",
+            node.name_of(broker)
+        )),
+        _ => Ok(()),
+    }
+}
+
+/// Asks all brokers what they know, and raises the level if it may rise. Returns whether it has.
+pub(crate) async fn step(node: &Node, meta: &HostedShard) -> bool {
     let told = ask::ask_all(node).await;
     let step = decide(node, &told).await;
-    let Step::Raise(level) = step else { return tracing::debug!(?step, "the apply level stays") };
+    let Step::Raise(level) = step else {
+        tracing::debug!(?step, "the apply level stays");
+        return false;
+    };
     let founders = if node.levels.is_founder() { node.config.peers.len().max(1) as u32 } else { 0 };
-    match meta.proposer.call_at(level, command::encode(&command::raise_level(level, founders))).await.as_deref() {
-        Ok([outcome]) if outcome.refusal().is_none() => tracing::info!(%level, "the cluster follows newer rules"),
-        other => tracing::info!(%level, ?other, "the apply level has not risen yet"),
+    let result = meta.proposer.call_at(level, command::encode(&command::raise_level(level, founders))).await;
+    let has_risen = matches!(result.as_deref(), Ok([outcome]) if outcome.refusal().is_none());
+    match has_risen {
+        true => tracing::info!(%level, "the cluster follows newer rules"),
+        false => tracing::info!(%level, ?result, "the apply level has not risen yet"),
     }
+    has_risen
 }
 
 async fn decide(node: &Node, told: &[(BrokerId, Option<Told>)]) -> Step {
     let own = Support { level: node.levels.newest(), held: is_held(node).await };
     let others = told.iter().map(|(broker, told)| (*broker, told.as_ref().map(|told| told.support)));
     let all: Vec<_> = [(node.broker, Some(own))].into_iter().chain(others).collect();
-    upgrade::next(node.levels.active(), &all)
+    upgrade::next((node.levels.stored(), node.levels.oldest()), &all, |broker| !node.links.reaches(broker))
 }
 
 /// Whether this broker's directory says that the level is held. What cannot be read may say so.
@@ -77,8 +110,7 @@ pub(crate) async fn hold_here(node: &Node, held: bool) -> Result<(), Refusal> {
     }
 }
 
-/// Holds the level back on every broker that can be reached; one that does is enough. Brokers of the first release have
-/// nothing to hold.
+/// Holds the level back on every broker that can be reached; one that does is enough.
 pub(crate) async fn hold(node: &Node) -> Result<(), Refusal> {
     hold_here(node, true).await?;
     hold_others(&node.links, true).await;
@@ -108,11 +140,8 @@ async fn hold_others(links: &Links, held: bool) -> Option<BrokerId> {
     let tell = |peer: BrokerId| async move {
         let Some(channel) = links.channel(peer) else { return Some(peer) };
         let mut client = PeerClient::new(channel);
-        match tokio::time::timeout(HOLD_TIMEOUT, client.hold_upgrade(HoldUpgradeRequest { held })).await {
-            Ok(Ok(_)) => None,
-            Ok(Err(status)) if status.code() == Code::Unimplemented => None,
-            _ => Some(peer),
-        }
+        let response = tokio::time::timeout(HOLD_TIMEOUT, client.hold_upgrade(HoldUpgradeRequest { held })).await;
+        (!matches!(response, Ok(Ok(_)))).then_some(peer)
     };
     join_all(links.peers().into_iter().map(tell)).await.into_iter().flatten().next()
 }
@@ -123,7 +152,7 @@ pub(crate) async fn status(node: &Node) -> UpgradeResponse {
     let waits_for = match decide(node, &told).await {
         Step::Newest => String::new(),
         Step::Raise(level) => format!("the meta shard's leader, to raise it to {level}"),
-        Step::Wait(waiting) => waiting.to_string(),
+        Step::Wait(waiting) | Step::Blocked(waiting) => waiting.to_string(),
     };
     let view = node.meta.view();
     let name = |broker: BrokerId| view.as_ref().map_or_else(|| broker.to_string(), |view| view.broker_name(broker));
@@ -143,7 +172,7 @@ pub(crate) async fn status(node: &Node) -> UpgradeResponse {
     nodes.sort_by_key(|(broker, _)| *broker);
     let nodes: Vec<UpgradeNode> = nodes.into_iter().map(|(_, node)| node).collect();
     UpgradeResponse {
-        active_level: node.levels.active().0,
+        active_level: node.levels.stored().0,
         newest_level: nodes.iter().map(|node| node.level).max().unwrap_or_default(),
         held: nodes.iter().any(|node| node.held),
         waits_for,

@@ -114,7 +114,6 @@ fn circumstances(node: &Node, app: &str) -> crate::query::screen::Circumstances 
     let config = node.meta.view().zip(app).map(|(view, app)| view.keys.config(&app));
     let list_subscribers = config.and_then(|config| Some(config.policy.as_ref()?.list_subscribers()));
     crate::query::screen::Circumstances {
-        level: node.levels.active(),
         now: StampMs(node.wall_ms()),
         list_subscribers: list_subscribers.unwrap_or_default(),
     }
@@ -143,7 +142,7 @@ async fn page(node: &Node, read: Read, slots: Option<Slots>) -> ReadDone {
 async fn states(node: &Node, heads: Heads, slots: Option<Slots>) -> HeadsDone {
     let states = match led(&node.replicas, heads.shard) {
         Ok(hosted) => {
-            let states = pin!(dispatch::heads(&hosted, &heads, node.levels.active(), StampMs(node.wall_ms())));
+            let states = pin!(dispatch::heads(&hosted, &heads, StampMs(node.wall_ms())));
             within(&hosted, slots, states).await
         }
         Err(e) => Err(e),

@@ -23,7 +23,7 @@ impl Query for ShowRequest {
             return Err(Reason::PermissionDenied.into());
         }
         let (of, mut shown) = ((&caller.entity, &caller.view), caller.view.show(&self.conversation)?);
-        shown.version = caller.view.version(cx.hosted.reader.seq_floor(caller.entity.app()), cx.level);
+        shown.version = caller.view.version(cx.hosted.reader.seq_floor(caller.entity.app()));
         add_details(cx, of, &mut shown).await?;
         shown.last_message_seq = cx.lookup.read.map_or(0, |_| caller.view.last_message_seq());
         shown.last_call_seq = cx.lookup.read.map_or(0, |_| caller.view.last_call_seq());

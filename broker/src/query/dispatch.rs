@@ -2,10 +2,9 @@
 
 use stentor_engine::{access::View, conversation::receive, effect::Outcome, key::Entity, limits, rows::Row, user};
 use stentor_proto::{
-    ids::{ApplyLevel, ConversationId, DeviceId, Seq, SessionNo, StampMs, UserId},
+    ids::{ConversationId, DeviceId, Seq, SessionNo, StampMs, UserId},
     internal::{Command, Heads, Lookup, Read, lookup::What, lookup_done::Result as Done},
     reason::Reason,
-    released_lookups,
     v1::{ConversationState, HistoryRequest, HistoryResponse, ReceivedPosition},
 };
 
@@ -86,11 +85,10 @@ pub(crate) async fn page(hosted: &HostedShard, read: &Read, at: Circumstances) -
     Ok(HistoryResponse { outsider, ..page })
 }
 
-/// Where a session's streams begin, in a cluster of this level.
+/// Where a session's streams begin.
 pub(crate) async fn heads(
     hosted: &HostedShard,
     heads: &Heads,
-    level: ApplyLevel,
     now: StampMs,
 ) -> Result<Vec<ConversationState>, NotRead> {
     if heads.conversations.len() > limits::HEADS_PER_QUERY {
@@ -117,9 +115,6 @@ pub(crate) async fn heads(
     // A rescue may have lost the events that a device has, so its cursor may pass the head up to here.
     let last_lost = hosted.reader.seq_floor(&heads.app).saturating_sub(1);
     states.iter_mut().filter(|state| state.refusal.is_none()).for_each(|state| state.after_seq = last_lost);
-    if level < receive::SINCE {
-        states.iter_mut().for_each(|state| state.told = None);
-    }
     Ok(states)
 }
 
@@ -165,7 +160,7 @@ pub(crate) async fn lookup(
     at: Circumstances,
 ) -> Result<Done, NotRead> {
     UserId::check(lookup.user.as_bytes()).map_err(bad_id)?;
-    let cx = Context { router, hosted, lookup, now: at.now, list_subscribers: at.list_subscribers, level: at.level };
+    let cx = Context { router, hosted, lookup, now: at.now, list_subscribers: at.list_subscribers };
     Ok(match lookup.what.as_ref().ok_or(Reason::Malformed)? {
         // Nodes use these themselves, so they have typed fields.
         What::Show(query) => Done::Show(run(cx, Some(&query.conversation), query).await?.into()),
@@ -177,10 +172,7 @@ pub(crate) async fn lookup(
         What::Presence(query) => Done::Presence(run(cx, None, query).await?),
         What::Social(query) => Done::Social(Box::pin(run(cx, None, query)).await?.into()),
         What::UserData(query) => Done::UserData(Box::pin(run(cx, None, query)).await?.into()),
-        what => {
-            let (path, request, done) = released_lookups::query(what).ok_or(Reason::Malformed)?;
-            done(run_public(cx, path, request.clone()).await?)
-        }
+        What::Query(query) => Done::Query(run_public(cx, &query.method, query.request.clone()).await?),
     })
 }
 

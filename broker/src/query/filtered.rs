@@ -177,12 +177,7 @@ impl<'a> Collector<'a> {
 
     fn of_caller(cx: Context<'a>, request: &HistoryRequest) -> Self {
         let read = Read { app: cx.lookup.app.clone(), user: cx.lookup.user.clone(), ..Read::default() };
-        Self::new(
-            cx.hosted,
-            &read,
-            request,
-            Circumstances { now: cx.now, list_subscribers: cx.list_subscribers, level: cx.level },
-        )
+        Self::new(cx.hosted, &read, request, Circumstances { now: cx.now, list_subscribers: cx.list_subscribers })
     }
 
     async fn dense(&mut self, bound: Bound, limit: usize) -> Result<HistoryResponse, NotRead> {

@@ -180,7 +180,6 @@ struct Context<'a> {
     now: StampMs,
     /// The policy of the caller's app.
     list_subscribers: stentor_proto::v1::Role,
-    level: stentor_proto::ids::ApplyLevel,
 }
 
 impl Context<'_> {

@@ -17,7 +17,6 @@ pub(crate) struct Circumstances {
     pub(crate) now: StampMs,
     /// The policy of the reader's app.
     pub(crate) list_subscribers: Role,
-    pub(crate) level: stentor_proto::ids::ApplyLevel,
 }
 
 /// The screen of a reader who has not asked for erasures.
@@ -25,7 +24,7 @@ pub(super) async fn of<'a>(
     hosted: &HostedShard,
     (entity, view): (&Entity, &View),
     user: &'a str,
-    Circumstances { now, list_subscribers, .. }: Circumstances,
+    Circumstances { now, list_subscribers }: Circumstances,
 ) -> Result<Screen<'a>, NotRead> {
     let access = if view.is_ruled() { hosted.reader.row(&entity.access()).await? } else { None };
     let access = if let Some(Row::Access(access)) = access { Some(access) } else { None };

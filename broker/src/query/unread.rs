@@ -79,7 +79,7 @@ pub(super) async fn add(
 async fn newest_ms(cx: Context<'_>, (entity, view): (&Entity, &View), user: &str) -> Result<u64, NotRead> {
     // All of its events may have expired.
     let Some((first, last)) = view.visible(Seq(0)).next_back() else { return Ok(view.created_ms()) };
-    let at = Circumstances { now: cx.now, list_subscribers: cx.list_subscribers, level: cx.level };
+    let at = Circumstances { now: cx.now, list_subscribers: cx.list_subscribers };
     let screen = screen::of(cx.hosted, (entity, view), user, at).await?;
     // The last event nearly always decides.
     for limit in [1, LOOKED_BACK.min(last.0 - first.0 + 1) as usize] {

@@ -93,6 +93,7 @@ pub(crate) struct Proposer {
     waiting_bytes: Arc<AtomicUsize>,
     leadership: watch::Receiver<Leadership>,
     store: Arc<Store>,
+    levels: Arc<Levels>,
     metrics: Arc<Metrics>,
     traces: Option<Traces>,
 }
@@ -118,7 +119,7 @@ impl Proposer {
         reply: Reply,
     ) {
         let leadership = *self.leadership.borrow();
-        if !leadership.ready {
+        if !leadership.ready || !self.levels.is_supported() && level == ApplyLevel(0) {
             let leader = leadership.elsewhere();
             return reply.answer(Err(NotProposed::NotLeader { leader, retry_here: leadership.leads }));
         }
@@ -161,7 +162,8 @@ impl Proposer {
         receiver.await.unwrap_or(Err(NotProposed::Unknown { leader: None }))
     }
 
-    /// Proposes a command in an entry of at least this level, whichever level the cluster follows.
+    /// Proposes a command in an entry of at least this level, whichever level the cluster follows. It passes the gate
+    /// of `Levels::is_supported`.
     pub(crate) async fn call_at(&self, level: ApplyLevel, command: Bytes) -> ProposalAnswer {
         let (sender, receiver) = oneshot::channel();
         self.queue((level, None), Owner::System, command, 1, Reply::Once(sender));
@@ -196,6 +198,7 @@ pub(crate) fn start(parts: Parts, stop: CancellationToken) -> (Proposer, impl Fu
         waiting_bytes: waiting_bytes.clone(),
         leadership: parts.leadership.clone(),
         store: parts.store.clone(),
+        levels: parts.levels.clone(),
         metrics: parts.metrics.clone(),
         traces: parts.traces.clone(),
     };

@@ -6,7 +6,6 @@ use stentor_engine::{
     key::{Entity, Kind},
     meta::access::{KEYS_PER_COMMAND, maintain},
     rows::Row,
-    rules::LEVEL_6,
 };
 use stentor_proto::{
     Bytes,
@@ -35,10 +34,7 @@ pub(crate) async fn run(node: Arc<Node>) {
         let removal = views.wait_for(|view| view.as_ref().is_some_and(|view| !view.access.removed.is_empty()));
         drop(timeout(INTERVAL, removal).await);
         let leads = node.replicas.get(META_SHARD).is_some_and(|meta| meta.ready());
-        if leads
-            && node.levels.active() >= LEVEL_6
-            && let Err(refusal) = Box::pin(round(&node)).await
-        {
+        if leads && let Err(refusal) = Box::pin(round(&node)).await {
             tracing::debug!(reason = refusal.reason, "the upkeep of revocations is retried");
         }
         sleep(RETRY_DELAY).await;

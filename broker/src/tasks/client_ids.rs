@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use futures_util::future::join_all;
 use stentor_engine::{
     command,
-    dedup::expiry::{INTERVAL_MS, SINCE, next_command},
+    dedup::expiry::{INTERVAL_MS, next_command},
     key::{Entity, Kind, RowKey, app_of},
 };
 
@@ -40,7 +40,7 @@ pub(crate) async fn run(node: Arc<Node>) {
 /// `None` if the sweep is incomplete.
 async fn sweep(node: &Node, hosted: &HostedShard, now_ms: u64) -> Option<()> {
     let (mut after, mut is_complete) = (None, true);
-    while hosted.ready() && node.levels.active() >= SINCE {
+    while hosted.ready() {
         let mut page = hosted.reader.with_client_ids(after.as_ref(), CONVERSATIONS).await.ok()?;
         let sweeps: Vec<_> = page.iter().map(|entity| conversation(node, hosted, entity, now_ms)).collect();
         is_complete &= join_all(sweeps).await.iter().all(Option::is_some);

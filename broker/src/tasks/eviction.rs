@@ -10,10 +10,10 @@ use stentor_engine::{
     key::{Entity, Kind, Parts, RowKey},
     limits,
     rows::Row,
-    rules::{LEVEL_5, Rules},
+    rules::Rules,
 };
 use stentor_proto::{
-    ids::{AppId, ApplyLevel, ConversationId, DeviceId, UserId},
+    ids::{AppId, ConversationId, DeviceId, UserId},
     internal::Command,
 };
 use stentor_raft_store::ReadError;
@@ -42,13 +42,7 @@ pub(crate) async fn run(node: Arc<Node>) {
         if !hosted.ready() {
             continue;
         }
-        let crowded = CrowdedUser {
-            hosted: &hosted,
-            entity: Entity::user(app.as_str(), user.as_str()),
-            app,
-            user,
-            level: node.levels.active(),
-        };
+        let crowded = CrowdedUser { hosted: &hosted, entity: Entity::user(app.as_str(), user.as_str()), app, user };
         if let Err(error) = crowded.make_room(with).await {
             tracing::debug!(%shard, %error, "no room was made for a user");
         }
@@ -60,14 +54,13 @@ struct CrowdedUser<'a> {
     entity: Entity,
     app: AppId,
     user: UserId,
-    level: ApplyLevel,
 }
 
 impl CrowdedUser<'_> {
     async fn make_room(&self, with: Crowd) -> Result<(), ReadError> {
         let devices = self.devices().await?;
         let mut forgotten = if with == Crowd::Devices { 0 } else { self.forget_left(&devices, false).await? };
-        if with == Crowd::Cursors && forgotten == 0 && self.level >= LEVEL_5 {
+        if with == Crowd::Cursors && forgotten == 0 {
             // Otherwise a stranger who adds and removes the user often enough would cost the user a device.
             forgotten = self.forget_left(&devices, true).await?;
         }

@@ -13,7 +13,6 @@ use stentor_engine::{
     key::{Entity, Parts, RowKey},
     limits,
     rows::Row,
-    rules::LEVEL_6,
 };
 use stentor_proto::{
     Bytes,
@@ -112,7 +111,7 @@ async fn step(node: &Node, hosted: &HostedShard, head: &RowKey) -> Result<bool, 
     }
     let (events, crc) = (old(limits::PAGE_BYTES).await?, key_crc(parts.app, parts.id));
     let first = Seq(from.0 + events.len() as u64);
-    let keeps_commits = is_encrypted(view.row()) && node.levels.active() >= LEVEL_6;
+    let keeps_commits = is_encrypted(view.row());
     let commits = events.iter().filter(|_| keeps_commits).filter_map(|it| expired::of(record::decode(it, crc).ok()?));
     let commits = commits.collect();
     let expire = expire::expire_encrypted(&app, &id, first, rows_before(hosted, &entity, first).await?, commits);

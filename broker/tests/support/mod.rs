@@ -8,9 +8,10 @@ mod exit;
 use std::{future::Future, path::Path, time::Duration};
 
 use stentor_broker::{AppConfig, Bootstrap, Broker, BrokerConfig, Environment, KeyConfig, PeerConfig, StoreTuning};
+use stentor_engine::rules::LEVEL_5;
 use stentor_proto::{
     Bytes,
-    ids::{AppId, ApplyLevel, BrokerId, DeviceId, UserId, key_crc},
+    ids::{AppId, BrokerId, DeviceId, UserId, key_crc},
     internal::{AttachHello, BrokerBatch, BrokerFrame, GatewayBatch, GatewayFrame, broker_frame, gateway_frame::Frame},
     line,
     record::{self, Event},
@@ -169,9 +170,12 @@ impl Cluster {
         self.ready().await;
     }
 
-    /// Starts it as a broker that knows apply levels up to this one.
-    pub async fn start_older(&mut self, n: usize, level: ApplyLevel) {
-        let environment = Environment { level: Some(level), ..Environment::default() };
+    /// Starts it as a broker of a release that this build cannot run beside.
+    pub async fn start_older(&mut self, n: usize) {
+        self.start_in(n, Environment { level: Some(LEVEL_5), ..Environment::default() }).await;
+    }
+
+    pub async fn start_in(&mut self, n: usize, environment: Environment) {
         self.brokers[n] = Some(stentor_broker::start_in(environment, self.configs[n].clone()).await.unwrap());
     }
 

@@ -112,10 +112,9 @@ async fn run(cluster: Cluster, (app, shard): (AppId, ShardId), delivered: Arc<Mu
     }
 }
 
-/// A restarted gateway can get its first view from a broker that has not yet applied the present level again. A late claim
-/// of this consumer's earlier attempt can take its lease. Both end with the next claim.
+/// A late claim of this consumer's earlier attempt can take its lease, which ends with the next claim.
 fn is_final(refusal: &Refusal) -> bool {
-    !refusal.retryable && ![Reason::NotBuilt.code(), Reason::FeedTaken.code()].contains(&refusal.reason.as_str())
+    !refusal.retryable && refusal.reason != Reason::FeedTaken.code()
 }
 
 async fn consume(

@@ -173,11 +173,6 @@ pub enum Fault {
         /// It comes back with an empty disk.
         wiped: bool,
     },
-    /// A broker of the last release is restarted as this one.
-    Upgrade {
-        /// Which.
-        broker: usize,
-    },
 }
 
 /// The hosts of one side of a partition.
@@ -390,7 +385,6 @@ impl Fault {
             Self::Split { slot, aim } => splits::split(&cluster, slot, aim).await,
             Self::Move { slot, to } => splits::move_replica(&cluster, slot, to).await,
             Self::Absence { broker, lasts, wiped } => absence(&cluster, broker, lasts, wiped).await,
-            Self::Upgrade { broker } => upgrade(&cluster, broker).await,
         }
     }
 }
@@ -433,13 +427,6 @@ async fn absence(cluster: &Cluster, broker: usize, lasts: Duration, wiped: bool)
     }
     cluster.set_absent(broker, false);
     cluster.start_broker(broker).await;
-}
-
-async fn upgrade(cluster: &Cluster, broker: usize) {
-    cluster.upgrade(broker);
-    cluster.stop_broker(broker).await;
-    // One that is just starting cannot be stopped in good order.
-    crash(cluster, &[broker], Death::Process, Duration::from_millis(100)).await;
 }
 
 async fn crash(cluster: &Cluster, brokers: &[usize], death: Death, down: Duration) {

@@ -1,5 +1,5 @@
-//! The workload for revocations. A revoked token is never accepted again, and its open session ends. With an upgrade, the
-//! lists of older levels migrate during the faults.
+//! The workload for revocations. A revoked token is never accepted again, and its open session ends. With an upgrade, an
+//! older release has stored the first revocation, which migrates about when the faults begin.
 
 use std::time::Duration;
 
@@ -47,6 +47,10 @@ async fn revoke(cluster: &Cluster, request: RevokeRequest) -> Result<(), String>
     Err("L: a token cannot be revoked".into())
 }
 
+pub(super) async fn revoke_early(cluster: &Cluster) -> Result<(), String> {
+    revoke(cluster, RevokeRequest { user: EARLY.into(), ..RevokeRequest::default() }).await
+}
+
 async fn use_session(client: &Client) -> Result<(), ClientError> {
     let created = timeout(RECONNECT_TIMEOUT, client.create_conversation(Create::group([]))).await;
     created.map_err(|error| ClientError::Unknown(error.to_string()))?.map(drop)
@@ -54,8 +58,10 @@ async fn use_session(client: &Client) -> Result<(), ClientError> {
 
 impl<'a> Revocations<'a> {
     /// Revokes the first user and connects the others, before any fault.
-    pub(super) async fn begin(cluster: &'a Cluster) -> Result<Self, String> {
-        revoke(cluster, RevokeRequest { user: EARLY.into(), ..RevokeRequest::default() }).await?;
+    pub(super) async fn begin(cluster: &'a Cluster, is_upgraded: bool) -> Result<Self, String> {
+        if !is_upgraded {
+            revoke_early(cluster).await?;
+        }
         sleep(DEADLINE).await;
         let late = try_join_all(LATE.into_iter().enumerate().map(|(n, name)| connect(cluster, name, n))).await;
         let spared = connect(cluster, SPARED, 0).await.map_err(|error| error.to_string())?;
@@ -113,17 +119,14 @@ impl<'a> Revocations<'a> {
 
 #[cfg(all(test, feature = "planted"))]
 mod tests {
-    use std::time::Duration;
-
     use stentor_engine::planted::{Bug, plant};
 
-    use crate::sim::{Fault, Plan, Schedule, Step, run};
+    use crate::sim::{Plan, Schedule, run};
 
     #[test]
     fn a_revocation_that_is_lost_or_not_announced_is_found() {
         for (bug, upgrades) in [(Bug::JournalOmitsKey, false), (Bug::MigrationDropsRevocations, true)] {
-            let upgrade = |broker| Step { at: Duration::from_secs(broker as u64), fault: Fault::Upgrade { broker } };
-            let schedule = Some(Schedule((0..3).filter(|_| upgrades).map(upgrade).collect()));
+            let schedule = Some(Schedule(Vec::new()));
             plant(Some(bug));
             let report = run(0, &Plan { schedule, ..Plan::of_revocations(upgrades) });
             plant(None);

@@ -67,7 +67,7 @@ pub struct Plan {
     pub splits: usize,
     /// In a drawn schedule, one broker is down for most of the time.
     pub has_absence: bool,
-    /// The brokers begin with the last release's apply level, and a drawn schedule upgrades them.
+    /// An older release founds the cluster, which is then stopped and upgraded before the faults.
     pub upgrades: bool,
     /// At the end, a majority is lost during a split, and the cluster is rescued.
     pub has_rescue: bool,
@@ -136,11 +136,7 @@ impl Plan {
                 let replace_after = Duration::from_secs(4);
                 Self { brokers: 5, joining: 2, joins_late: true, replace_after, store: short_logs, ..plan }
             }
-            3 => {
-                // The feed and most operations need the new level.
-                let workload = workload::Plan { sends_only: true, ..plan.workload.clone() };
-                Self { upgrades: true, background: false, workload, ..plan }
-            }
+            3 => Self { upgrades: true, ..plan },
             5 => Self { calls: true, ..plan },
             7 => {
                 let workload = workload::Plan { operations: 12, ..plan.workload.clone() };
@@ -315,7 +311,8 @@ async fn chaos(
     let commits = OptionFuture::from(plan.commits.then(|| Box::pin(Commits::begin(cluster, seed)))).await;
     let commits = commits.transpose().map_err(|error| format!("commits cannot begin: {error}"))?;
     let committing = OptionFuture::from(commits.as_ref().map(|commits| Box::pin(commits.run(seed))));
-    let revoked = OptionFuture::from(plan.revocations.then(|| Box::pin(Revocations::begin(cluster)))).await;
+    let revoked =
+        OptionFuture::from(plan.revocations.then(|| Box::pin(Revocations::begin(cluster, plan.upgrades)))).await;
     let revoked = revoked.transpose()?;
     let revoking = OptionFuture::from(revoked.as_ref().map(|revoked| Box::pin(revoked.run(seed, plan.chaos))));
     let nemesis = async {

@@ -98,9 +98,6 @@ fn print(plan: &RescueResponse, output: Output) -> Result<(), Failure> {
         return output.text("nothing to rescue: no shard has lost its majority");
     }
     output.table(&["shard", "survivor", "last entry", "may be lost"], plan.shards.iter().map(row))?;
-    if plan.ends_upgrade {
-        output.text("a rescue ends the upgrade: the previous release cannot return afterwards")?;
-    }
     let lost = plan.lost.join(", ");
     output.text(&match plan.done {
         true => format!(

@@ -11,8 +11,12 @@ use stentor_cli_user::{UserVerb, canary::CanaryArgs};
 use stentor_tui::ChatArgs;
 
 use crate::{
-    bench::args::BenchVerb, cluster::args::ClusterVerb, config::args::ConfigVerb, dev::DevArgs, doctor::DoctorArgs,
-    node::NodeArgs,
+    bench::args::BenchVerb,
+    cluster::args::ClusterVerb,
+    config::args::ConfigVerb,
+    dev::DevArgs,
+    doctor::DoctorArgs,
+    node::{BrokerArgs, NodeArgs},
 };
 
 /// Stentor: ordered, durable conversations for chat.
@@ -32,7 +36,7 @@ pub(crate) enum Verb {
     /// Run a cluster of 3 brokers and 1 gateway in this process, for trying things out
     Dev(DevArgs),
     /// Run one broker
-    Broker(NodeArgs),
+    Broker(BrokerArgs),
     /// Run one gateway
     Gateway(NodeArgs),
     /// Run one worker: webhooks, the Kafka sink, push notifications and the search index, apart from the gateways

@@ -7,7 +7,7 @@ use std::{
 };
 
 use clap::Args;
-use stentor_broker::{Broker, BrokerConfig, ConfigError, ReadyError};
+use stentor_broker::{Broker, BrokerConfig, ConfigError, Environment, ReadyError};
 use stentor_cli_core::{failure::Failure, output::Output, shutdown::terminated};
 use stentor_engine::health::NEWS;
 use stentor_gateway::{GatewayConfig, WorkerNode, WorkerNodeConfig};
@@ -27,6 +27,17 @@ pub(crate) struct NodeArgs {
     /// enough without it
     #[arg(long, value_name = "FILE")]
     pub(crate) config: Option<PathBuf>,
+}
+
+/// Options of `broker`.
+#[derive(Debug, Args)]
+pub(crate) struct BrokerArgs {
+    #[command(flatten)]
+    node: NodeArgs,
+    /// End a hold under which this release cannot serve the cluster, when no broker runs to take `admin upgrade finalize`. The
+    /// previous release cannot return afterwards
+    #[arg(long, env = "STENTOR_FINALIZE_UPGRADE")]
+    finalize_upgrade: bool,
 }
 
 /// A node's configuration, not read yet.
@@ -77,14 +88,15 @@ impl Source {
 const READY_WITHIN: Duration = Duration::from_secs(20);
 
 /// Runs a broker.
-pub(crate) async fn broker(args: &NodeArgs) -> Result<(), Failure> {
+pub(crate) async fn broker(args: &BrokerArgs) -> Result<(), Failure> {
     ignore_hangup()?;
-    let source = Source::new(args.config.as_deref())?;
+    let source = Source::new(args.node.config.as_deref())?;
     let config = source.read::<BrokerConfig>()?.in_folder(&source.folder);
     let name = config.name.clone();
+    let environment = Environment { finalizes_upgrade: args.finalize_upgrade, ..broker_environment() };
     // Nobody waits for SIGTERM yet, so that it ends the process at once, however long the directory takes to be opened. That
     // is a crash, which the directory survives.
-    let broker = Box::pin(stentor_broker::start_in(broker_environment(), config)).await.map_err(Failure::failed)?;
+    let broker = Box::pin(stentor_broker::start_in(environment, config)).await.map_err(Failure::failed)?;
     let stop = terminated()?;
     let ended = tokio::select! {
         ended = end_of(&name, stop, broker.failed()) => ended,

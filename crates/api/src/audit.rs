@@ -10,7 +10,6 @@ use std::{sync::Arc, time::Duration};
 use stentor_engine::{
     health::NEWS,
     ledger::{CLUSTER_APP, Ledger},
-    rules::LEVEL_5,
 };
 use stentor_proto::{
     Message,
@@ -179,9 +178,6 @@ fn record(cluster: &dyn Cluster, act: Act, result: &str, identity: u64) -> Optio
         result,
         "audit"
     );
-    if cluster.level() < LEVEL_5 {
-        return None;
-    }
     queue::push(cluster, log, entry)
 }
 

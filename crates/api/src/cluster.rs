@@ -7,7 +7,7 @@ use stentor_engine::{effect::Outcome, limits, placement::SlotMap};
 use stentor_gossip::Gossip;
 use stentor_proto::{
     Bytes,
-    ids::{AppId, ApplyLevel, ShardId},
+    ids::{AppId, ShardId},
     internal::{
         ChangeBotWebhook, ChangeGroup, ConsumerGroup, EnablePushRequest, Heads, Integrations, Lookup, Read, Revoke,
         UserAccessRow, lookup_done,
@@ -88,10 +88,7 @@ pub trait Cluster: Send + Sync + 'static {
     /// The slots of all shards; empty while the placement is unknown.
     fn slots(&self) -> Arc<SlotMap>;
 
-    /// The active apply level. A newer command must not be proposed.
-    fn level(&self) -> ApplyLevel;
-
-    /// Tells this cluster from one that is restored from its backups. It is 0 below apply level 5 and during a restore.
+    /// Tells this cluster from one that is restored from its backups. It is 0 during a restore.
     fn instance(&self) -> u64;
 
     /// The stricter rules that are on in this cluster.

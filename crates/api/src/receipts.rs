@@ -6,9 +6,7 @@ use std::{sync::Arc, time::Duration};
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use parking_lot::Mutex;
 use stentor_engine::{
-    command,
-    conversation::receive::receive,
-    limits,
+    command, limits,
     receipts::{self, InFlight, Update},
 };
 use stentor_proto::ids::{AppId, ConversationId, Seq, ShardId, UserId};
@@ -109,10 +107,6 @@ pub async fn tell_receipts(cluster: Arc<dyn Cluster>) {
 /// False if the update needs a retry.
 async fn propose(cluster: &dyn Cluster, shard: ShardId, update: &Update) -> bool {
     let command = receive(&update.key.0, &update.key.1, update.positions.clone());
-    // Brokers of an earlier release would not know it.
-    if command::since(&command) > cluster.level() {
-        return true;
-    }
     let limit = Duration::from_millis(limits::RECEIPT_PATIENCE_MS + update.defer_ms);
     let result = timeout(limit, cluster.propose_deferred(shard, command::encode(&command), update.defer_ms)).await;
     let refusal = result.map(|result| result.map_or_else(Some, |outcomes| outcomes.first()?.refusal()));

@@ -62,7 +62,7 @@ fn together() -> Vec<Bytes> {
     let item = || command::checked_item(RunItem { body: Bytes::from_static(BODY), ..RunItem::default() }, 1 << 20);
     let items = (0..SENDS).map(|_| item()).collect();
     let run = SendRun { actor: Some(actor()), send_no: 1, done_no: 0, session_no: 0, items };
-    vec![command::encode(&command::send_run(&app(), &id(), run, apply::LEVEL))]
+    vec![command::encode(&command::send_run(&app(), &id(), run))]
 }
 
 fn applying(c: &mut Criterion) {

@@ -80,8 +80,8 @@ impl View {
     }
 
     /// See [`crate::rescue::floor::version`].
-    pub fn version(&self, floor: u64, level: stentor_proto::ids::ApplyLevel) -> u64 {
-        crate::rescue::floor::version(&self.conversation, floor, level)
+    pub fn version(&self, floor: u64) -> u64 {
+        crate::rescue::floor::version(&self.conversation, floor, crate::apply::LEVEL)
     }
 
     /// The view of an outsider of a conversation that is public from this seq on. The reader's own row no longer counts.

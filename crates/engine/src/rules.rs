@@ -131,11 +131,13 @@ const FOURTH: Rules = Rules { stays_make_room: true, devices: 512, ..FIRST };
 /// Level 6 and later: keyboards can be as large as Telegram's.
 const SIXTH: Rules = Rules { bytes_with_buttons: fields::BYTES_WITH_BUTTONS, ..FOURTH };
 
+/// The level of release 0.1.0, whose rows and messages name no level.
+pub const LEVEL_3: ApplyLevel = ApplyLevel(3);
 /// The level of release 0.2.0. It adds operations, and evicts old devices, stays and conversations at their limits.
 pub const LEVEL_4: ApplyLevel = ApplyLevel(4);
 /// The level of release 0.3.0.
 pub const LEVEL_5: ApplyLevel = ApplyLevel(5);
-/// The level after release 0.3.0.
+/// The level of release 0.4.0.
 pub const LEVEL_6: ApplyLevel = ApplyLevel(6);
 
 /// How long a call rings by default.

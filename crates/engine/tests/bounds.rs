@@ -141,7 +141,7 @@ fn a_refusal_for_good_consumes_its_number_and_stays() {
     let large = send(Send { send_no: 2, ..text(&"x".repeat(9)) });
     let item = command::checked_item(RunItem { body: "x".repeat(9).into(), ..RunItem::default() }, 8);
     let run = SendRun { actor: Some(actor("ann")), send_no: 2, items: vec![item], ..SendRun::default() };
-    let forwarded = command::send_run(&app(), &id("general"), run, apply::LEVEL);
+    let forwarded = command::send_run(&app(), &id("general"), run);
     assert_eq!(command::check(&forwarded), Ok(()));
     let first = Outcome::Refused { reason: Reason::BodyTooLarge, last: SendNo(2) };
     assert_eq!((shard.apply(&forwarded), shard.apply(&forwarded)), (first.clone(), first));

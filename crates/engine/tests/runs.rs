@@ -76,7 +76,7 @@ fn run() -> impl Strategy<Value = SendRun> {
 }
 
 fn run_command(run: SendRun) -> Command {
-    command::send_run(&app(), &id(), run, apply::LEVEL)
+    command::send_run(&app(), &id(), run)
 }
 
 fn shard() -> MemoryRows {
@@ -162,7 +162,7 @@ fn a_damaged_or_senseless_run_is_found() {
     assert_eq!(check(SendRun { actor: Some(Actor { device, ..actor("ann") }), ..good }), Err(Reason::BadId));
 }
 
-/// Sends that are alone, with all that only such may have, as they are made for clusters of either level.
+/// Sends that are alone, with all that only such may have, as old logs have them and as they are proposed.
 #[test]
 fn a_send_that_is_alone_is_a_run_of_one() {
     let (mut old, mut new) = (shard(), shard());
@@ -180,12 +180,11 @@ fn a_send_that_is_alone_is_a_run_of_one() {
         // Some without a number, some again.
         let send_no = if n % 2 == 0 { 0 } else { n / 6 + 1 };
         let run = SendRun { actor: Some(actor("ann")), send_no, items, ..SendRun::default() };
-        let [before, now] = [apply::RELEASED, apply::LEVEL].map(|level| {
-            let command = command::send_run(&app(), &id(), run.clone(), level);
-            assert_eq!(command::check(&command), Ok(()));
-            assert!(command::since(&command) <= level);
-            command
-        });
+        let RunItem { body, client_key, expect_version, expect_epoch, .. } = item(n);
+        let actor = run.actor.clone();
+        let send = Send { actor, send_no, body, client_key, expect_version, expect_epoch, ..Send::default() };
+        let (before, now) = (command::send(&app(), &id(), send), run_command(run));
+        assert_eq!([command::check(&before), command::check(&now)], [Ok(()); 2]);
         let first = apply(&mut old, n, &before);
         assert_eq!(first, apply(&mut new, n, &now), "{n}");
         assert_eq!(old, new);
@@ -208,7 +207,7 @@ fn a_reply_names_an_event_that_is_there_or_comes_before_it_in_the_run() {
         item.reply_to = reply_to;
     }
     let mut rows = shard();
-    let command = command::send_run(&app(), &id(), run.clone(), apply::LEVEL);
+    let command = command::send_run(&app(), &id(), run.clone());
     let told = apply(&mut rows, 10, &command).outcomes;
     assert!(
         matches!(told[..], [Outcome::Accepted { .. }, Outcome::Accepted { .. }, Outcome::Refused { .. }]),
@@ -221,9 +220,9 @@ fn a_reply_names_an_event_that_is_there_or_comes_before_it_in_the_run() {
     let counted =
         |row: &Row| if let Row::Related(row) = row { Some((row.replies.len(), *row.replies.last()?)) } else { None };
     assert_eq!(rows.rows.values().filter_map(counted).collect::<Vec<_>>(), [(1, 2), (1, 3)]);
-    // A repeat may come from somebody who has not heard yet that the cluster knows replies.
-    let plain = command::send_run(&app(), &id(), run.clone(), ApplyLevel(3));
-    assert!(command::since(&plain) <= ApplyLevel(3));
+    // Old logs have repeats from gateways that dropped `reply_to`.
+    run.items.iter_mut().for_each(|item| item.reply_to = 0);
+    let plain = run_command(run);
     let again = apply(&mut rows, 20, &plain).outcomes;
     assert!(
         matches!(again[..2], [Outcome::Accepted { repeat: true, .. }, Outcome::Accepted { repeat: true, .. }]),
@@ -234,7 +233,7 @@ fn a_reply_names_an_event_that_is_there_or_comes_before_it_in_the_run() {
 #[test]
 fn messages_have_numbers_since_there_is_a_level_for_that() {
     let mut rows = shard();
-    apply_at(&mut rows, 10, apply::RELEASED, &run_command(plain(1, &[b"a"])));
+    apply_at(&mut rows, 10, stentor_engine::rules::LEVEL_3, &run_command(plain(1, &[b"a"])));
     let mut run = plain(2, &[b"b", b"refused", b"c"]);
     run.items[1].expect_version = Some(9);
     apply(&mut rows, 10, &run_command(run));
@@ -286,7 +285,7 @@ fn answered_results_leave_a_row_many_at_a_time() {
         command::send(&app(), &id(), send)
     };
     for send_no in 1..=50 {
-        let [one, other] = [(&mut new, apply::RELEASED), (&mut old, ApplyLevel(2))]
+        let [one, other] = [(&mut new, stentor_engine::rules::LEVEL_3), (&mut old, ApplyLevel(2))]
             .map(|(rows, level)| apply_at(rows, 10, level, &command(send_no)));
         assert_eq!(one, other);
         let again = apply(&mut new, 10, &command(send_no.saturating_sub(1).max(1)));

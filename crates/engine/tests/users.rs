@@ -446,12 +446,13 @@ fn the_meta_shard_checks_versions() {
     let (before, mut moved) = (row.clone(), row.shards.clone());
     moved[3].replicas.reverse();
     let (old, new) = (stentor_engine::rules::LEVEL_5, stentor_engine::rules::LEVEL_6);
-    let [whole, partial] = [old, new].map(|level| command::change_placement(&before, moved.clone(), level));
+    let whole = command::put_placement(moved.clone(), before.version);
+    let partial = command::change_placement(&before, moved.clone());
     assert!(command::since(&whole) <= old && command::since(&partial) == new);
     assert!(command::encode(&partial).len() * 3 < command::encode(&whole).len());
     let mut with_gap = moved.clone();
     with_gap[3].end_slot -= 1;
-    assert_eq!(shard.apply(&command::change_placement(&before, with_gap, new)), Outcome::refused(Reason::Malformed));
+    assert_eq!(shard.apply(&command::change_placement(&before, with_gap)), Outcome::refused(Reason::Malformed));
     assert_eq!(shard.apply(&partial), Outcome::Done);
     assert_eq!(shard.apply(&partial), Outcome::refused(Reason::WrongVersion));
     let Some(Row::Placement(row)) = shard.rows.get(&meta::placement_key()).unwrap() else { panic!() };

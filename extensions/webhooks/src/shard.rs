@@ -5,13 +5,10 @@ use std::{sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use stentor_api::Handlers;
-use stentor_engine::{
-    rules::LEVEL_6,
-    webhook::{
-        Action, Cause, Counts, Failure, JobId, Lanes, RetryRules,
-        batch::{self, Batch},
-        notes, passes,
-    },
+use stentor_engine::webhook::{
+    Action, Cause, Counts, Failure, JobId, Lanes, RetryRules,
+    batch::{self, Batch},
+    notes, passes,
 };
 use stentor_proto::{
     internal::{FeedEventsRead, FeedItem, FeedNote, Integrations},
@@ -322,8 +319,7 @@ impl Delivery {
         let rules = RetryRules {
             retry_for_ms: config.settings.retry_for_ms(),
             resumed_ms: config.stored.resumed_ms,
-            // Until then the cluster can return to a release that does not read deferred entries.
-            may_defer: !config.settings.strict_order() && self.endpoint.cluster.level() >= LEVEL_6,
+            may_defer: !config.settings.strict_order(),
         };
         self.update(|state, now_ms| match sent {
             Sent::Delivered => {

@@ -12,7 +12,7 @@ use stentor_engine::{
     slots, upgrade,
 };
 use stentor_proto::{
-    ids::{ApplyLevel, BrokerId, ShardId, Slot},
+    ids::{BrokerId, ShardId, Slot},
     internal::{BrokerInfo, FeedWait, GatewayFrame, PlacementRow, gateway_frame::Frame},
     reason::Reason,
     v1::Safeguards,
@@ -28,17 +28,12 @@ impl Core {
         self.view.load().cluster_id.clone()
     }
 
-    /// The rules that the cluster follows, as far as this gateway has heard.
-    pub(crate) fn level(&self) -> ApplyLevel {
-        self.view.load().level
-    }
-
     /// The stricter rules that are on, as far as this gateway has heard.
     pub(crate) fn safeguards(&self) -> Safeguards {
         self.view.load().safeguards
     }
 
-    /// The name under which the cluster owns its file store. `None` below apply level 5 and during a restore.
+    /// The name under which the cluster owns its file store. `None` during a restore.
     pub(crate) fn instance(&self) -> Option<String> {
         let view = self.view.load();
         let name = || stentor_files::owner_name(&format!("{}/{}", view.cluster_id, view.instance), view.promotions);
@@ -102,6 +97,10 @@ impl Core {
         if view.position < before.position {
             return;
         }
+        // Without a placement the gateway is not ready, and serves nobody.
+        if view.level < upgrade::OLDEST.0 {
+            return tracing::debug!(level = view.level, "waiting for the cluster's apply level to rise");
+        }
         let (version, current) = (snapshot.placement.version, before.slots.version().0);
         if version < current || (!before.cluster_id.is_empty() && before.cluster_id != view.cluster_id) {
             return tracing::warn!(event = "placement_ignored", version, "ignored an old or foreign placement");
@@ -110,7 +109,6 @@ impl Core {
             cluster_id: view.cluster_id.clone(),
             position: view.position,
             apis: view.brokers.iter().filter_map(|broker| broker.api.parse().ok()).collect(),
-            level: upgrade::level(view.level),
             safeguards: view.safeguards.unwrap_or_default(),
             instance: if view.instance == before.instance { view.instance } else { 0 },
             promotions: view.promotions,
@@ -263,7 +261,7 @@ mod tests {
     use crate::config::GatewayConfig;
 
     fn place(core: &Core, view: PlacementView) {
-        let view = PlacementView { change: Some(Default::default()), ..view };
+        let view = PlacementView { level: upgrade::OLDEST.0, change: Some(Default::default()), ..view };
         core.placed(Decoder::default().decode(view, core.keys().settings()).unwrap(), &mut Snapshot::default());
     }
 
@@ -303,6 +301,17 @@ mod tests {
         };
         assert_eq!([states(1, &whole), states(2, &split)], [vec![0, 1], vec![0, 1, 2]]);
         assert_eq!([states(3, &whole), states(4, &split)], [vec![3, 1], vec![3, 1, 4]]);
+    }
+
+    #[test]
+    fn a_cluster_below_the_oldest_level_has_no_placement() {
+        let (core, shards) = (core(), plan(&[ReplicaId::from_u64(1 << 32 | 1)], 1, 1).unwrap());
+        let (level, change) = (upgrade::OLDEST.0 - 1, Some(Default::default()));
+        let view = PlacementView { version: 1, shards, level, change, ..Default::default() };
+        core.placed(Decoder::default().decode(view.clone(), core.keys().settings()).unwrap(), &mut Snapshot::default());
+        assert!(!core.knows_placement());
+        place(&core, view);
+        assert!(core.knows_placement());
     }
 
     #[test]

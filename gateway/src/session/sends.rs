@@ -107,10 +107,9 @@ impl Session {
         let policy = config.as_ref().and_then(|config| config.policy.as_ref());
         // Other sends of an admin's device have the rights of its user.
         let as_admin = self.admin && items.iter().all(|item| item.system);
-        let level = self.core.level();
         let check = |(place, mut item): (usize, RunItem)| {
             item.needs_role = extras::needed_role(policy, &item.entities);
-            let (item, refusal) = card::checked(command::try_item(item, largest), level, || self.admin);
+            let (item, refusal) = card::checked(command::try_item(item, largest), || self.admin);
             invalid.extend(refusal.map(|refusal| (place, refusal)));
             item
         };
@@ -127,7 +126,7 @@ impl Session {
         }
         let checks = if self.admin { None } else { <dyn Cluster>::content_checks(&*self.core, &self.who.app) };
         let held = (checks.is_some() || !self.screening.is_empty()).then(|| run.clone());
-        let command = command::send_run(&self.who.app, conversation, run, self.core.level());
+        let command = command::send_run(&self.who.app, conversation, run);
         command::validate(&command)?;
         self.server.sends_started(shard, count, self.core.now_ms());
         if let Some(run) = held {
@@ -143,7 +142,7 @@ impl Session {
     /// Proposes a run that was valid before its checks, which leave it valid.
     pub(super) fn propose_screened(&mut self, Run { shard, conversation, run, send_no, invalid, since }: Run) {
         let count = run.items.len();
-        let command = command::send_run(&self.who.app, &conversation, run, self.core.level());
+        let command = command::send_run(&self.who.app, &conversation, run);
         let conversation = conversation.to_string();
         self.propose_to(shard, &command, Purpose::Sends { shard, conversation, send_no, count, invalid, since });
     }

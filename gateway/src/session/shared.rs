@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use stentor_engine::{
     apply::LEVEL,
     limits::{SESSION_NONCE_BYTES, SESSION_SENDS_IN_FLIGHT},
-    rules::{LEVEL_5, Rules},
+    rules::Rules,
     session::server::Greeting,
 };
 use stentor_proto::{
@@ -74,7 +74,7 @@ impl Session {
             return Ok(());
         }
         let is_open = |(number, _): &(u64, Bytes)| head.done_no < *number && *number < head.send_no;
-        let (_, client_id) = last.filter(|it| is_open(it) && self.core.level() >= LEVEL_5).ok_or(Reason::OutOfOrder)?;
+        let (_, client_id) = last.filter(is_open).ok_or(Reason::OutOfOrder)?;
         let user = Bytes::copy_from_slice(self.who.user.as_str().as_bytes());
         item.after = Some(Box::new(Predecessor { user, client_id }));
         Ok(())

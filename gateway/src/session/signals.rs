@@ -6,7 +6,6 @@ use stentor_engine::{
     limits,
     rate::Cost,
     rights,
-    rules::LEVEL_5,
     session::signals::{self, Admission, Need, Right},
 };
 use stentor_proto::{
@@ -40,11 +39,6 @@ impl Session {
         // A refused signal costs its sender as much.
         let valid = self.charge(Cost::signal(bytes)).and_then(|()| signals::check(&signal));
         if let Err(refusal) = valid.and_then(|()| checks.map_or(Ok(()), |checks| checks.check_signal(&signal))) {
-            return self.refuse_signal(&signal.conversation, signal.id, refusal);
-        }
-        // A broker of an earlier release would relay it without its address.
-        if !signal.to_user.is_empty() && self.core.level() < LEVEL_5 {
-            let refusal = Reason::NotBuilt.with("`toUser` needs all brokers to be upgraded");
             return self.refuse_signal(&signal.conversation, signal.id, refusal);
         }
         let conversation = signal.conversation.clone();

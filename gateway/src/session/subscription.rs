@@ -6,9 +6,9 @@ use std::{collections::VecDeque, sync::Arc};
 use bytes::{BufMut, Bytes, BytesMut};
 use futures_util::{Stream, stream};
 use stentor_api::named;
-use stentor_engine::{limits, rules::LEVEL_5, session::client::credit_cost, session::server::Server};
+use stentor_engine::{limits, session::client::credit_cost, session::server::Server};
 use stentor_proto::{
-    frame::{ClientFrame, ServerFrame, split},
+    frame::{ClientFrame, ServerFrame},
     ids::{DeviceId, SessionNo},
     reason::Reason,
     v1::{self, Refusal, SubscribeRequest, SubscribeResponse},
@@ -39,14 +39,8 @@ pub(crate) fn subscribe(
         return Err(Reason::Draining.refusal());
     }
     Reason::TooManySubscriptions.at_most("cursors", request.cursors.len(), limits::SESSION_SUBSCRIPTIONS, "entries")?;
-    if request.with_read_positions && core.level() < LEVEL_5 {
-        return Err(Reason::NotBuilt.with("`withReadPositions` is not available before all brokers are upgraded"));
-    }
     if request.with_contacts && !request.conversation.is_empty() {
         return Err(Reason::Malformed.with("`withContacts` and `conversation` cannot be combined"));
-    }
-    if request.with_contacts && core.level() < LEVEL_5 {
-        return Err(Reason::NotBuilt.with("`withContacts` needs all brokers to be upgraded"));
     }
     if core.metrics.sessions.get() >= core.config.limits.max_connections() as i64 {
         return Err(Reason::Overloaded.refusal());

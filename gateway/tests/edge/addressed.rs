@@ -1,6 +1,6 @@
 //! Tests the signals that calls need: addressed ones, first bursts, and reported refusals.
 
-use stentor_engine::{limits, rules::LEVEL_5};
+use stentor_engine::limits;
 use stentor_proto::{
     Bytes,
     frame::{ClientFrame, ServerFrame},
@@ -70,7 +70,7 @@ async fn following(cluster: &Cluster, user: &str, device: &str, conversations: &
 
 #[tokio::test]
 async fn an_addressed_signal_reaches_only_its_user_or_device() {
-    let cluster = Cluster::at_level(LEVEL_5).await;
+    let cluster = Cluster::start().await;
     cluster.world.create("c", &["ann", "bob", "eve"], 1);
     let mut devices = Vec::new();
     for (user, device) in [("ann", "phone"), ("ann", "tv"), ("bob", "phone"), ("bob", "tv"), ("eve", "phone")] {
@@ -92,7 +92,7 @@ async fn an_addressed_signal_reaches_only_its_user_or_device() {
 
 #[tokio::test]
 async fn first_bursts_to_several_conversations_arrive_whole_and_in_order() {
-    let cluster = Cluster::at_level(LEVEL_5).await;
+    let cluster = Cluster::start().await;
     let conversations = ["c", "d", "e", DIRECT];
     conversations.iter().for_each(|conversation| cluster.world.create(conversation, &["ann", "bob"], 1));
     // Ann follows only some of them.
@@ -112,7 +112,7 @@ async fn first_bursts_to_several_conversations_arrive_whole_and_in_order() {
 
 #[tokio::test]
 async fn devices_that_are_catching_up_exchange_offers_unless_they_were_removed() {
-    let cluster = Cluster::at_level(LEVEL_5).await;
+    let cluster = Cluster::start().await;
     cluster.world.create("c", &["ann", "bob", "eve"], 0);
     // Without new credit, no device gets to the end of these.
     (0..2 * limits::SESSION_CREDIT_BYTES / 10_000).for_each(|_| cluster.world.append("c", &[7; 10_000]));
@@ -140,7 +140,7 @@ async fn devices_that_are_catching_up_exchange_offers_unless_they_were_removed()
 
 #[tokio::test]
 async fn a_refusal_is_reported_to_a_sender_who_asks() {
-    let cluster = Cluster::at_level(LEVEL_5).await;
+    let cluster = Cluster::start().await;
     cluster.world.create("c", &["ann", "bob"], 1);
     cluster.world.create("read", &["ann"], 1);
     cluster.world.reader("read", "ann");
@@ -171,14 +171,4 @@ async fn a_refusal_is_reported_to_a_sender_who_asks() {
     bob.send(to("ann", "phone", "end")).await;
     assert!(until_end(&mut ann).await.is_empty(), "and no refusal of an accepted signal");
     assert_eq!(cluster.world.signals().iter().filter(|it| it.signaled.as_ref().unwrap().body != "end").count(), 0);
-}
-
-#[tokio::test]
-async fn no_addressed_signal_goes_to_a_broker_that_would_drop_its_address() {
-    let cluster = Cluster::with_conversation("c", &["ann", "bob"], 1).await;
-    let mut ann = following(&cluster, "ann", "phone", &["c"]).await;
-    burst(&mut ann, [Signal { id: 5, ..to("bob", "", "secret") }, to("", "", "typing")]).await;
-    assert_eq!(refused(&mut ann).await, ("c".to_owned(), 5, "NOT_BUILT".to_owned()));
-    until("the other one is relayed", async || !cluster.world.signals().is_empty()).await;
-    assert_eq!(cluster.world.signals().remove(0).signaled.unwrap().body, "typing");
 }

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use stentor_engine::apply::{LEVEL, RELEASED};
 use stentor_proto::{
     frame::ServerFrame,
     internal::{self, command::Op},
@@ -39,7 +38,7 @@ fn newest(world: &World, conversation: &str) -> BTreeMap<String, (u64, u64)> {
 #[tokio::test]
 async fn a_conversation_hears_of_everybody_together() {
     const DEVICES: usize = 20;
-    let cluster = Cluster::at_level(LEVEL).await;
+    let cluster = Cluster::start().await;
     let names: Vec<String> = (0..DEVICES).map(|n| format!("user-{n:02}")).collect();
     cluster.world.create("c", &names.iter().map(String::as_str).collect::<Vec<_>>(), 30);
     let mut devices = Vec::new();
@@ -63,7 +62,7 @@ async fn a_conversation_hears_of_everybody_together() {
 
 #[tokio::test]
 async fn who_reads_a_message_last_and_leaves_is_heard_of() {
-    let cluster = Cluster::at_level(LEVEL).await;
+    let cluster = Cluster::start().await;
     cluster.world.create("c", &["ann", "bob"], 5);
     let mut ann = cluster.device("ann", "phone").await;
     ann.subscribe("c", 5).await;
@@ -74,7 +73,7 @@ async fn who_reads_a_message_last_and_leaves_is_heard_of() {
 
 #[tokio::test]
 async fn a_receipt_does_not_wait_for_its_cursor_and_both_are_deferred() {
-    let cluster = Cluster::at_level(LEVEL).await;
+    let cluster = Cluster::start().await;
     cluster.world.create("c", &["ann"], 9);
     let mut ann = cluster.device("ann", "phone").await;
     ann.subscribe("c", 9).await;
@@ -87,7 +86,7 @@ async fn a_receipt_does_not_wait_for_its_cursor_and_both_are_deferred() {
 
 #[tokio::test]
 async fn the_moves_of_a_superseded_session_give_no_receipt() {
-    let cluster = Cluster::at_level(LEVEL).await;
+    let cluster = Cluster::start().await;
     cluster.world.create("c", &["ann", "bob"], 5);
     let (mut ann, mut bob) = (cluster.device_with("ann", "phone", [1; 16]).await, cluster.device("bob", "phone").await);
     ann.subscribe("c", 0).await;
@@ -102,7 +101,7 @@ async fn the_moves_of_a_superseded_session_give_no_receipt() {
 
 #[tokio::test]
 async fn a_conversation_that_could_not_hear_it_is_told_again() {
-    let cluster = Cluster::at_level(LEVEL).await;
+    let cluster = Cluster::start().await;
     cluster.world.script(|script| script.refuses_receipts = true);
     cluster.world.create("c", &["ann"], 9);
     let mut ann = cluster.device("ann", "phone").await;
@@ -112,21 +111,8 @@ async fn a_conversation_that_could_not_hear_it_is_told_again() {
 }
 
 #[tokio::test]
-async fn brokers_that_do_not_know_how_are_told_nothing() {
-    let released = Cluster::at_level(RELEASED).await;
-    released.world.create("c", &["ann"], 9);
-    let mut ann = released.device("ann", "phone").await;
-    moves(&mut ann, "c", 5, 5).await;
-    ann.cursors_moved().await;
-    released.world.create("d", &["ann"], 9);
-    moves(&mut ann, "d", 5, 5).await;
-    ann.cursors_moved().await;
-    assert!(told(&released.world).is_empty());
-}
-
-#[tokio::test]
 async fn who_follows_a_conversation_sees_others_come_along() {
-    let cluster = Cluster::at_level(LEVEL).await;
+    let cluster = Cluster::start().await;
     cluster.world.create("c", &["ann", "bob"], 5);
     cluster.world.create("d", &["ann", "bob"], 5);
     let mut ann = cluster.device("ann", "phone").await;

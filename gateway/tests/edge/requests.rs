@@ -3,7 +3,7 @@
 use stentor_engine::session::{client::credit_cost, frames::stretch};
 use stentor_proto::{
     Message,
-    ids::{ApplyLevel, Seq},
+    ids::Seq,
     internal::command::Op,
     reason::Reason,
     v1::{self, ConversationKind, request::Call, response::Result as Answer},
@@ -201,31 +201,23 @@ fn rpc(method: &str, request: &[u8]) -> Call {
 }
 
 #[tokio::test]
-async fn a_query_passes_unopened_in_the_field_that_the_level_allows() {
+async fn a_query_passes_unopened() {
     // Field 15 is unknown to this gateway.
     let request = [&v1::ListLinksRequest { conversation: "tea".into() }.encode_to_vec()[..], b"\x78\x01"].concat();
-    for (level, is_query_field) in [(4, false), (5, true)] {
-        let cluster = Cluster::at_level(ApplyLevel(level)).await;
-        let mut ann = cluster.device("ann", "phone").await;
-        let echoed = call(&mut ann, 1, rpc("Conversations/ListLinks", &request)).await;
-        // Brokers of level 4 decode it, so they get the known fields only.
-        let forwarded = if is_query_field { &request[..] } else { &request[..request.len() - 2] };
-        assert_eq!(echoed, Answer::Rpc(forwarded.to_vec().into()), "level {level}");
-        assert_eq!(cluster.world.query_fields(), [is_query_field], "level {level}");
-    }
+    let cluster = Cluster::start().await;
+    let mut ann = cluster.device("ann", "phone").await;
+    assert_eq!(call(&mut ann, 1, rpc("Conversations/ListLinks", &request)).await, Answer::Rpc(request.into()));
 }
 
 #[tokio::test]
 async fn a_bad_rpc_is_refused_and_the_session_goes_on() {
-    let cluster = Cluster::at_level(ApplyLevel(4)).await;
+    let cluster = Cluster::start().await;
     let mut ann = cluster.device("ann", "phone").await;
     for (id, (method, request, expected)) in (1..).zip([
         ("Messages/Nothing", &b""[..], "NOT_BUILT"),
         ("Messages/Subscribe", b"", "NOT_BUILT"),
         ("Admin/PutApp", b"", "NOT_BUILT"),
         ("Admin/Status", b"", "NOT_BUILT"),
-        // Brokers of level 4 do not know it.
-        ("Messages/ListReactions", b"\x0a\x03tea", "NOT_BUILT"),
         // It would bypass the session's send limits.
         ("Messages/Send", b"\x0a\x03tea", "MALFORMED"),
         ("Conversations/Show", b"\xff", "MALFORMED"),

@@ -16,13 +16,13 @@ pub(crate) use broker::World;
 pub(crate) use device::Device;
 use device::hello;
 pub(crate) use serving::Broker;
-use stentor_engine::{apply::RELEASED, limits};
+use stentor_engine::limits;
 use stentor_gateway::{
     Gateway,
     config::{BrokerAddress, GatewayConfig, GatewayLimits},
 };
 use stentor_proto::{
-    ids::{AppId, ApplyLevel, BrokerId, DeviceId, UserId},
+    ids::{AppId, BrokerId, DeviceId, UserId},
     v1,
 };
 use stentor_transport::{
@@ -66,24 +66,19 @@ impl Cluster {
         (cluster, phone)
     }
 
-    /// One whose brokers follow the rules of this level.
-    pub(crate) async fn at_level(level: ApplyLevel) -> Self {
-        Self::build(2, level, |_| {}).await
-    }
-
     pub(crate) async fn with(brokers: u32, change: impl FnOnce(&mut GatewayLimits)) -> Self {
-        Self::build(brokers, RELEASED, |config| change(&mut config.limits)).await
+        Self::build(brokers, |config| change(&mut config.limits)).await
     }
 
     pub(crate) async fn configured(change: impl FnOnce(&mut GatewayConfig)) -> Self {
-        Self::build(2, RELEASED, change).await
+        Self::build(2, change).await
     }
 
-    async fn build(brokers: u32, level: ApplyLevel, change: impl FnOnce(&mut GatewayConfig)) -> Self {
+    async fn build(brokers: u32, change: impl FnOnce(&mut GatewayConfig)) -> Self {
         let dir = TempDir::new().unwrap();
         let pki = Pki::create(dir.path()).unwrap();
         let (private_pem, public_pem) = generate_key().unwrap();
-        let world = World::new(brokers, level, &public_pem);
+        let world = World::new(brokers, &public_pem);
         let mut addresses = Vec::new();
         let mut running = Vec::new();
         for n in 1..=brokers {

@@ -46,7 +46,7 @@ async fn a_batch_over_many_tables_meets_its_deadline() {
     let tables: u32 = std::env::var("STENTOR_FIGURE_TABLES").map_or(60_000, |count| count.parse().unwrap());
     let dir = tempfile::tempdir().unwrap();
     let store = crate::open(StoreConfig::new(dir.path()), Arc::new(Quiet)).unwrap();
-    assert!(store.enable_formats(stentor_engine::apply::LEVEL).await);
+    assert!(store.enable_zstd().await);
     let (db, scrubs) = (&store.parts.state_db, &store.parts.scrubs);
     fill(db, tables);
     let (count, last_table, bytes) = (db.tables().unwrap().len(), db.last_table().unwrap(), db.table_bytes().unwrap());

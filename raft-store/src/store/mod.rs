@@ -20,7 +20,7 @@ use std::{
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use stentor_engine::{effect::Applied, key::META_AREA, limits};
-use stentor_proto::ids::{ApplyLevel, BrokerId, Incarnation, ShardId};
+use stentor_proto::ids::{BrokerId, Incarnation, ShardId};
 use tokio::{
     sync::{oneshot, watch},
     time::Instant,
@@ -282,11 +282,11 @@ impl Store {
         marker::set(&self.parts.disk, &self.config.dir, marker::UPGRADE_HELD, held)
     }
 
-    /// Starts to write the table formats that the cluster's apply level allows. Returns whether all are in use. Until then
-    /// the caller retries, since a full disk can also prevent the change.
-    pub async fn enable_formats(&self, level: ApplyLevel) -> bool {
+    /// Starts to write tables with zstd. It waits for this call, since an operator may still return to a release that cannot
+    /// read them. After `false` the caller retries: a full disk can prevent the change.
+    pub async fn enable_zstd(&self) -> bool {
         let db = self.parts.state_db.clone();
-        level >= options::ZSTD_SINCE && matches!(self.parts.disk.exec().run(move || db.enable_zstd()).await, Ok(Ok(())))
+        matches!(self.parts.disk.exec().run(move || db.enable_zstd()).await, Ok(Ok(())))
     }
 
     /// Whether an operator has cordoned this broker. Blocks on the disk.

@@ -22,10 +22,7 @@ use std::{
 };
 
 use futures_util::future::{join_all, try_join_all};
-use stentor_engine::{
-    rescue::{self, Broker, Plan, Rescued, Survey, Unconfirmed, lists},
-    rules::LEVEL_6,
-};
+use stentor_engine::rescue::{self, Broker, Plan, Rescued, Survey, Unconfirmed, lists};
 use stentor_proto::{
     ids::{BrokerId, META_SHARD, ReplicaId, ShardId},
     internal::{Fence, RescueOrder, SurveyRequest, SurveyResponse, Takeover, peer_client::PeerClient},
@@ -35,7 +32,7 @@ use stentor_proto::{
 };
 use stentor_transport::{grpc::Channel, status};
 use tokio::time::{Instant, sleep};
-use tonic::{Code, Response, Status};
+use tonic::{Response, Status};
 
 use super::ask::ask_at;
 use crate::node::{Node, meta_view::MetaView};
@@ -82,8 +79,7 @@ pub(crate) async fn run(node: &Arc<Node>, request: &RescueRequest) -> Result<Res
     let fenced = Survey { is_resumed: before.is_resumed, ..fenced };
     let (fences, mut plan) = (plan.lost, fenced.plan());
     plan.finish.standby = standby;
-    let lost = lists::lost_changes(&plan, fenced.is_resumed, request.confirm_empty_shards, fenced.now_ms);
-    plan.finish.lost = lost.filter(|_| view.level >= LEVEL_6);
+    plan.finish.lost = lists::lost_changes(&plan, fenced.is_resumed, request.confirm_empty_shards, fenced.now_ms);
     if plan.lost != fences {
         return Err(Reason::Unavailable.with("the cluster has changed during the rescue; run it again"));
     }
@@ -96,7 +92,7 @@ pub(crate) async fn run(node: &Arc<Node>, request: &RescueRequest) -> Result<Res
 }
 
 fn has_unapplied(view: &MetaView, meta: &Rescued) -> bool {
-    view.level >= LEVEL_6 && meta.takeover.last.is_some_and(|last| view.position < last.index)
+    meta.takeover.last.is_some_and(|last| view.position < last.index)
 }
 
 /// Commits the whole log of the meta shard, and returns the view after it.
@@ -236,9 +232,6 @@ async fn step<T>(
     let name = name(view, peer);
     match tokio::time::timeout(STEP_TIMEOUT, call).await {
         Ok(Ok(response)) => Ok(response.into_inner()),
-        Ok(Err(error)) if error.code() == Code::Unimplemented => {
-            Err(Reason::UnsupportedVersion.with(format!("{name} runs a release without rescue; upgrade it first")))
-        }
         Ok(Err(error)) => {
             let refusal = status::to_refusal(&error).unwrap_or_else(|| Reason::Unavailable.with(error.message()));
             Err(Refusal { message: format!("{name}: {}", refusal.message), ..refusal })
@@ -295,6 +288,6 @@ fn response(view: &MetaView, plan: &Plan, done: bool) -> RescueResponse {
         lost: plan.lost.iter().map(|id| name(view, id.broker)).collect(),
         shards: plan.shards.iter().map(shard).collect(),
         done,
-        ends_upgrade: !plan.lost.is_empty() && view.level < rescue::SINCE,
+        ends_upgrade: false,
     }
 }

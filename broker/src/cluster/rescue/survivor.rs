@@ -10,7 +10,7 @@ use std::{
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use openraft::{EntryPayload, raft::AppendEntriesRequest};
-use stentor_engine::{command, health::NEWS, rescue, split};
+use stentor_engine::{command, health::NEWS, split};
 use stentor_proto::{
     bundle::Builder,
     ids::{META_SHARD, ShardId},
@@ -39,9 +39,6 @@ fn unavailable(why: impl std::fmt::Display) -> Refusal {
 
 /// Persists the request's fences, then reports every replica of this directory.
 pub(crate) async fn survey(node: &Node, request: SurveyRequest) -> Result<SurveyResponse, Refusal> {
-    if node.levels.newest() < rescue::SINCE {
-        return Err(Reason::UnsupportedVersion.with(format!("a rescue needs apply level {}", rescue::SINCE)));
-    }
     if !request.fences.is_empty() {
         let (store, fences) = (node.store.clone(), request.fences.clone());
         node.environment
@@ -104,7 +101,7 @@ pub(crate) async fn carry_out(node: &Arc<Node>, order: RescueOrder) -> Result<()
 async fn propose(node: &Node, finish: FenceBrokers) -> Result<(), Refusal> {
     let meta = node.replicas.get(META_SHARD).ok_or(Reason::Unavailable)?;
     let command = command::fence_brokers(finish);
-    match meta.proposer.call_at(command::since(&command), command::encode(&command)).await.as_deref() {
+    match meta.proposer.call_at(node.levels.active(), command::encode(&command)).await.as_deref() {
         Ok([outcome]) => outcome.refusal().map_or(Ok(()), Err),
         _ => Err(unavailable("the meta shard has not committed the end of the rescue")),
     }
@@ -125,9 +122,7 @@ async fn take_over(node: &Arc<Node>, takeover: Takeover, command: Option<Command
     let bundles = command.into_iter().chain(takeover.splits.iter().copied().map(split::split)).map(|command| {
         let mut bundle = Builder::new();
         bundle.push(&command::encode(&command));
-        EntryPayload::Normal(BundleBytes::new(
-            bundle.finish(command::since(&command).max(rescue::SINCE), hosted.reader.last_stamp()),
-        ))
+        EntryPayload::Normal(BundleBytes::new(bundle.finish(node.levels.active(), hosted.reader.last_stamp())))
     });
     let first = takeover.last.map_or(0, |last| last.index + 1);
     let entry = |(payload, index)| RaftLogEntry { log_id: wire::log_id(takeover.term, index), payload };

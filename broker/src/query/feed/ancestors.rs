@@ -6,10 +6,9 @@ use stentor_engine::{command, feed};
 use stentor_proto::{
     Message,
     ids::{AppId, ShardId},
-    internal::{FeedAncestor, FeedPages, FeedPagesRead, Lookup, TrimFeed, lookup::What},
+    internal::{FeedAncestor, FeedPages, FeedPagesRead, Lookup, TrimFeed, lookup::What, lookup_done},
     method::Method,
     reason::Reason,
-    released_lookups,
     v1::{Refusal, Rpc},
 };
 use tokio::time::timeout;
@@ -34,8 +33,8 @@ pub(super) async fn pages(
     let lookup = Lookup { shard, app: app.to_string(), user: "feed".into(), admin: true, what, ..Lookup::default() };
     let unavailable = |_| Reason::Unavailable.with(format!("shard {shard} has the entries, and does not answer"));
     let found = timeout(PATIENCE, router.lookup(lookup)).await.map_err(unavailable)??;
-    let response = released_lookups::response(found).and_then(|bytes| FeedPages::decode(bytes).ok());
-    let FeedPages { pages: rows, first } = response.ok_or(Reason::Internal)?;
+    let lookup_done::Result::Query(response) = found else { return Err(Reason::Internal.into()) };
+    let FeedPages { pages: rows, first } = FeedPages::decode(response).map_err(|_| Reason::Internal)?;
     Ok(Pages { end: (rows.len() < limit).then_some(end), rows, first })
 }
 

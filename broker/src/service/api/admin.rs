@@ -7,7 +7,6 @@ use std::{
 
 use futures_util::{FutureExt, future::BoxFuture};
 use stentor_api::{caller, while_good};
-use stentor_engine::rules::LEVEL_4;
 use stentor_proto::{
     Bytes, Message,
     ids::ShardId,
@@ -84,10 +83,7 @@ admin_table! { |api, node, admin, metadata, request|
     Upgrade for Operator => change_upgrade(node, request.action()).await,
     ListApps for AppAdmin => {
         let is_confined = api.is_confined(&metadata);
-        let mut listed = api.apps(metadata, is_confined.then_some(&admin.app), &request).await.map_err(refused)?;
-        // An older leader ignores `after`, and may not confine the caller.
-        listed.apps.retain(|known| known.app > request.after && (!is_confined || known.app == admin.app.as_str()));
-        Ok(listed)
+        api.apps(metadata, is_confined.then_some(&admin.app), &request).await
     },
     PutApp for AppAdmin at meta_leader =>
         apps::put(node, &admin, api.is_confined(&metadata), request.app.unwrap_or_default()).await.map(|()| v1::PutAppResponse {}),
@@ -116,12 +112,9 @@ admin_table! { |api, node, admin, metadata, request|
         backup::state::restore_settings(api, &admin, &metadata, request.settings.unwrap_or_default()).await,
     AppendImported for Operator => super::import::append(node, &admin.app, request).await,
     Hold for AppAdmin => api.handlers().hold(&admin, request).await,
-    Retention for AppAdmin => {
-        api.handlers().check_level(LEVEL_4).map_err(refused)?;
-        apps::retention(node, &admin.app, request.retention_ms).await.map(|ms| v1::RetentionResponse { retention_ms: ms })
-    },
+    Retention for AppAdmin =>
+        apps::retention(node, &admin.app, request.retention_ms).await.map(|ms| v1::RetentionResponse { retention_ms: ms }),
     EraseUser for AppAdmin => {
-        api.handlers().check_level(LEVEL_4).map_err(refused)?;
         super::bots::forget(api, &admin.app, &request.user).await.map_err(refused)?;
         erase::user_and_updates(api, &admin, request).await
     },
@@ -173,10 +166,7 @@ admin_table! { |api, node, admin, metadata, request|
         dead_letters::resolve(api, &admin.app, request).await,
     GetKafkaSink for AppAdmin at meta_leader => kafka::get(api, &admin.app, request).await,
     SetKafkaSink for AppAdmin at meta_leader => kafka::set(api, &metadata, &admin.app, request).await,
-    GetAppUsage for AppAdmin => {
-        api.handlers().check_level(stentor_engine::rules::LEVEL_5).map_err(refused)?;
-        crate::cluster::quota::usage(node, &admin.app).await
-    },
+    GetAppUsage for AppAdmin => crate::cluster::quota::usage(node, &admin.app).await,
     GetSearchStatus for AppAdmin at meta_leader =>
         super::search::status(api, &admin, api.is_confined(&metadata)).await,
     ChangeSearch for AppAdmin at meta_leader => super::search::change(api, &admin.app, &request).await,

@@ -1,6 +1,6 @@
 //! Reads and changes an app's policy, token rules and limits. Both run on the leader of the meta shard.
 
-use stentor_engine::{command, meta::app_config_key, rows::Row, rules::LEVEL_5};
+use stentor_engine::{command, meta::app_config_key, rows::Row};
 use stentor_proto::{
     ids::AppId,
     v1::{AppConfig, Refusal},
@@ -25,7 +25,6 @@ pub(super) async fn set(
     app: &AppId,
     mut config: AppConfig,
 ) -> Result<AppConfig, Refusal> {
-    api.handlers().check_level(LEVEL_5)?;
     config.tokens = config.tokens.map(|rules| token_rules::checked(api, metadata, app, rules)).transpose()?;
     // An app's admin may send back the limits that GetAppConfig has returned.
     if !api.may_set_limits(metadata)

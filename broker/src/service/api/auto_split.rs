@@ -4,7 +4,6 @@ use stentor_engine::{
     auto_split::{Settings, check_change, put_auto_split},
     meta::cluster_key,
     rows::Row,
-    split,
 };
 use stentor_proto::{
     reason::Reason,
@@ -27,7 +26,6 @@ pub(super) async fn get(node: &Node) -> Result<AutoSplit, Refusal> {
 
 /// Changes those that are set, and returns the result.
 pub(super) async fn set(api: &Api, change: SetAutoSplitRequest) -> Result<AutoSplit, Refusal> {
-    api.handlers().check_level(split::SINCE)?;
     check_change(&change)?;
     meta::write(&api.node, put_auto_split(change)).await?;
     get(&api.node).await

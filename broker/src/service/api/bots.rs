@@ -2,10 +2,7 @@
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use stentor_api::Cluster;
-use stentor_engine::{
-    bot::{audience, registry, scope},
-    rules::LEVEL_5,
-};
+use stentor_engine::bot::{audience, registry, scope};
 use stentor_proto::{
     ids::{AppId, ClientId, UserId},
     internal::{ChangeBotWebhook, Integrations, StoredBot},
@@ -149,7 +146,6 @@ pub(super) fn check_restored(api: &Api, app: &AppId, restored: &Integrations) ->
 impl Api {
     /// The caller has checked the bot's token and the webhook. It returns the version of the app's integrations.
     pub(super) async fn commit_bot_webhook(&self, change: ChangeBotWebhook) -> Result<u64, Refusal> {
-        self.handlers().check_level(LEVEL_5)?;
         let app = AppId::from_field("app", &change.app)?;
         integrations::change_anywhere(self, &app, |all| registry::set_webhook(all, &change)).await.map(|done| done.1)
     }

@@ -1,7 +1,6 @@
 //! Reads and changes an app's word filters and its hook before a send.
 
 use stentor_api::screening::{DEFAULT_TIMEOUT_MS, MAX_TIMEOUT_MS, check_filter};
-use stentor_engine::rules::LEVEL_6;
 use stentor_proto::{
     Message,
     ids::{AppId, ClientId},
@@ -42,9 +41,6 @@ pub(super) async fn put_filter(
     let filter = request.filter.unwrap_or_default();
     Reason::Malformed.at_most("filter", filter.encoded_len(), MAX_FILTER_BYTES, "bytes")?;
     check_filter(&filter)?;
-    if filter.exact || !filter.allowed.is_empty() {
-        api.handlers().check_level(LEVEL_6)?;
-    }
     let put = |stored: &mut Integrations| {
         let filters = &mut stored.word_filters;
         filters.retain(|known| known.name != filter.name);

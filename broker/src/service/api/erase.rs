@@ -7,7 +7,6 @@ use std::time::Duration;
 use stentor_engine::{
     command,
     effect::Outcome,
-    rules::LEVEL_5,
     slots::{self, Slots, is_wrong_shard},
 };
 use stentor_proto::{
@@ -114,8 +113,8 @@ impl Erasure<'_> {
         let is_known = matches!(timeout(WORK, watch.until_known()).await, Ok(Ok(())));
         let seen = gossip.see(self.app, self.user).and_then(|seen| seen.status);
         let after_seen = seen.map(|status| status.version.saturating_add(1));
-        // Since level 5 versions follow the clock, so the time is above that of a status which this node has not seen.
-        let after_unseen = (!is_known && self.node.levels.active() >= LEVEL_5).then(|| self.node.wall_ms());
+        // Versions follow the clock, so the time is above that of a status which this node has not seen.
+        let after_unseen = (!is_known).then(|| self.node.wall_ms());
         if let Some(version) = after_seen.max(after_unseen) {
             gossip.set(self.app, self.user, &UserStatus { version, ..UserStatus::default() });
         }

@@ -16,9 +16,6 @@ pub(super) async fn append(
     app: &AppId,
     request: AppendImportedRequest,
 ) -> Result<AppendImportedResponse, Refusal> {
-    if node.levels.active() < append_imported::SINCE {
-        return Err(Reason::NotBuilt.with("adding to an imported conversation needs apply level 6"));
-    }
     let conversation = ConversationId::from_field("conversation", &request.conversation)?;
     let append = AppendImported::decode(request.command).map_err(|_| Reason::Malformed.with("`command` is invalid"))?;
     let command = append_imported::append_imported(app, &conversation, append);

@@ -4,7 +4,6 @@ use futures_util::{StreamExt, TryStreamExt, future::join_all, stream};
 use stentor_api::{Cluster, Handlers};
 use stentor_engine::{
     gossip::device_hash,
-    rules::{LEVEL_4, LEVEL_5, LEVEL_6},
     slots::{self, ListCursor, Slots},
 };
 use stentor_proto::method::admin;
@@ -52,14 +51,12 @@ pub(super) async fn find(
     asked: FindConversationsRequest,
 ) -> Result<FindConversationsResponse, Refusal> {
     let calls = &api.handlers().allowing_partial(asked.allow_partial).with_fields(asked.with_fields);
-    calls.check_level(if asked.fields.is_empty() { LEVEL_4 } else { LEVEL_6 })?;
     Reason::Malformed.at_most("fields", asked.fields.len(), MAX_FIELDS, "entries")?;
     let bytes = asked.fields.iter().map(|(name, value)| name.len() + value.len()).sum();
     Reason::Malformed.at_most("fields", bytes, MAX_FIELD_BYTES, "bytes")?;
     let limit = if asked.limit == 0 { PAGE } else { asked.limit.min(PAGE) };
-    // The cursor of 0.2.0 is only the last id.
-    let has_slots = api.level() >= LEVEL_5;
-    let from = ListCursor::parse(&asked.after).filter(|_| has_slots).or_else(|| {
+    // A conversation's id serves as a cursor too.
+    let from = ListCursor::parse(&asked.after).or_else(|| {
         let slots = api.slots().origin(Slot::of(admin.app.as_str(), &asked.after).0);
         (!asked.after.is_empty()).then(|| ListCursor { slots, after: asked.after.clone() })
     });
@@ -74,7 +71,7 @@ pub(super) async fn find(
     drop(pages);
     found.truncate(limit as usize);
     let last: Option<&ListCursor> = found.get(limit as usize - 1);
-    let next = last.map(|last| if has_slots { last.to_string() } else { last.after.clone() }).unwrap_or_default();
+    let next = last.map(ToString::to_string).unwrap_or_default();
     let ids: Vec<String> = found.into_iter().map(|cursor| cursor.after).collect();
     // As in a list, of which everything was read.
     let show = |conversation| calls.describe(admin, ShowRequest { conversation, linearizable: false }, Some(u64::MAX));
@@ -149,7 +146,6 @@ async fn head_at(api: &Api, broker: BrokerId, mut metadata: MetadataMap, id: &Co
 pub(super) async fn user(api: &Api, admin: &Claims, asked: InspectUserRequest) -> Result<InspectUserResponse, Refusal> {
     let him = &Claims { user: UserId::from_field("user", &asked.user)?, ..admin.clone() };
     let calls = api.handlers();
-    calls.check_level(LEVEL_4)?;
     let shard = api.shard_of(&him.app, &asked.user).map_err(Reason::refusal)?;
     let page = lookup::What::Conversations(ListRequest { after: asked.after, limit: PAGE, ..ListRequest::default() });
     let list = Lookup { only: asked.conversation, ..question(him, shard, page) };
@@ -182,7 +178,6 @@ pub(super) fn without_topology(mut user: InspectUserResponse) -> InspectUserResp
 
 /// Whether a conversation is under a legal hold.
 pub(super) async fn hold(api: &Api, admin: &Claims, request: GetHoldRequest) -> Result<GetHoldResponse, Refusal> {
-    api.handlers().check_level(LEVEL_5)?;
     ConversationId::check_field("conversation", request.conversation.as_bytes())?;
     let shard = api.shard_of(&admin.app, &request.conversation).map_err(Reason::refusal)?;
     match api.lookup(question(admin, shard, lookup::What::Hold(request))).await? {

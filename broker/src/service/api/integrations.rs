@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use stentor_engine::{command, meta::integrations_key, rows::Row, rules::LEVEL_5};
+use stentor_engine::{command, meta::integrations_key, rows::Row};
 use stentor_proto::{ids::AppId, internal::Integrations, reason::Reason, v1::Refusal};
 use tokio::time::timeout;
 
@@ -16,7 +16,6 @@ const CATCH_UP: Duration = Duration::from_millis(100);
 
 /// The stored integrations, by a linearizable read.
 pub(super) async fn get(api: &Api, app: &AppId) -> Result<Integrations, Refusal> {
-    api.handlers().check_level(LEVEL_5)?;
     match meta::read(&api.node, integrations_key(app.as_str())).await? {
         Some(Row::Integrations(row)) => Ok(*row),
         _ => Ok(Integrations::default()),

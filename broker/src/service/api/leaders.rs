@@ -140,11 +140,7 @@ impl Api {
             return placement::preview(&self.node, &asked).await.map_err(refused);
         };
         let answer = unary::call::<admin::Preview>(leader, metadata, &asked).await;
-        answer.map_err(|status| match status::to_refusal(&status) {
-            Some(refusal) => refused(refusal),
-            None if status.code() == tonic::Code::Unimplemented => status,
-            None => because(Reason::Unavailable),
-        })
+        answer.map_err(|status| status::to_refusal(&status).map_or_else(|| because(Reason::Unavailable), refused))
     }
 
     pub(super) fn peer_api(&self, peer: &BrokerInfo) -> Option<Channel> {

@@ -1,10 +1,7 @@
 //! Reads and changes ledgers for admin calls: the list of audit records, their retention, and a user's erasure.
 
 use stentor_api::Cluster;
-use stentor_engine::{
-    ledger::{self, CLUSTER_APP, Ledger, upkeep},
-    rules::LEVEL_5,
-};
+use stentor_engine::ledger::{self, CLUSTER_APP, Ledger, upkeep};
 use stentor_proto::{
     Message,
     ids::{AppId, ShardId, UserId},
@@ -41,9 +38,6 @@ pub(super) async fn query<M: Method>(
     user: &UserId,
     request: M::Request,
 ) -> Result<M::Response, Refusal> {
-    if node.levels.active() < LEVEL_5 {
-        return Err(Reason::NotBuilt.with("not before all brokers are upgraded"));
-    }
     Reason::Malformed.at_most("request", request.encoded_len(), MAX_QUERY_BYTES, "bytes")?;
     let what = Some(What::Query(Rpc { method: M::PATH.into(), request: request.encode_to_vec().into() }));
     let slots = stentor_engine::slots::stated(&stentor_engine::slots::of_id(app, ledger.id()));
@@ -97,9 +91,6 @@ pub(super) async fn set_retention(
 
 /// Removes an erased user from the app's ledgers. False if that is unfinished at the deadline.
 pub(super) async fn forget(node: &Node, app: &AppId, user: &UserId, deadline: Instant) -> Result<bool, Refusal> {
-    if node.levels.active() < LEVEL_5 {
-        return Ok(true);
-    }
     for ledger in Ledger::OF_APP {
         loop {
             let named = NamedQuery { ledger: ledger.id().into() };

@@ -6,7 +6,6 @@ use std::time::Duration;
 use stentor_api::Cluster;
 use stentor_engine::{
     limits,
-    rules::LEVEL_5,
     slots::{self, is_wrong_shard},
 };
 use stentor_proto::{
@@ -29,7 +28,6 @@ const MAX_PREFIX_BYTES: usize = 128;
 
 /// A page of the app's users.
 pub(super) async fn page(api: &Api, admin: &Claims, request: ListUsersRequest) -> Result<ListUsersResponse, Refusal> {
-    api.handlers().check_level(LEVEL_5)?;
     Reason::Malformed.at_most("prefix", request.prefix.len(), MAX_PREFIX_BYTES, "bytes")?;
     let cursor = parse(&request.after);
     let mut view = redirect::view_with(&api.node, cursor.as_ref().map_or(ShardId(0), |(shard, _)| *shard)).await?;

@@ -37,11 +37,11 @@ mod webhooks;
 use std::{ops::RangeInclusive, sync::Arc};
 
 use stentor_api::{Cluster, Handlers, MetaChange, MetaChanged, Services, Subscription, until_disowned};
-use stentor_engine::{consumer_groups, effect::Outcome, placement::SlotMap, rules::LEVEL_5};
+use stentor_engine::{consumer_groups, effect::Outcome, placement::SlotMap};
 use stentor_gossip::Gossip;
 use stentor_proto::{
     Bytes,
-    ids::{AppId, ApplyLevel, ShardId},
+    ids::{AppId, ShardId},
     internal::{Heads, Lookup, Read, UserAccessRow, lookup_done},
     reason::Reason,
     v1::{ConversationState, HistoryResponse, Refusal, Safeguards, SubscribeRequest},
@@ -116,6 +116,9 @@ impl Cluster for Api {
         }
         let (token, target) = ForApp::split(bearer)?;
         let mut caller = self.node.unknown_keys.verify(&view.keys, token, self.node.host.wall_ms())?;
+        if !caller.admin && !self.node.levels.is_supported() {
+            return Err(Reason::Unavailable.with("the cluster's apply level has not risen yet"));
+        }
         if let Some(target) = target {
             if target.app != caller.app {
                 let has_operator_key = self.node.operator_keys.lock().iter().any(|key| caller.is_signed_by(key));
@@ -137,7 +140,6 @@ impl Cluster for Api {
             MetaChange::SignOut(sign_out) => revoke::sign_out(&self.node, sign_out).await?,
             MetaChange::EnablePush(request) => changed.vapid_key = push::enable(self, request).await?,
             MetaChange::Group(change) => {
-                self.handlers().check_level(LEVEL_5)?;
                 let app = AppId::from_field("app", &change.app)?;
                 (changed.group, changed.version) =
                     integrations::change_anywhere(self, &app, |all| consumer_groups::change(all, &change)).await?;
@@ -160,10 +162,6 @@ impl Cluster for Api {
 
     fn slots(&self) -> Arc<SlotMap> {
         self.node.meta.view().map(|view| view.slots.clone()).unwrap_or_default()
-    }
-
-    fn level(&self) -> ApplyLevel {
-        self.node.levels.active()
     }
 
     fn instance(&self) -> u64 {

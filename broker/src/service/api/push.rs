@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use stentor_api::vapid_public_key;
-use stentor_engine::{command, push, rules::LEVEL_5};
+use stentor_engine::{command, push};
 use stentor_proto::{
     Bytes,
     ids::{AppId, UserId},
@@ -29,7 +29,6 @@ const PREVIOUS_SECRET_MS: u64 = 86_400_000;
 
 /// Returns the public VAPID key, if there is one. It works on any broker: a change that is based on a stale copy is refused, and tried again.
 pub(super) async fn enable(api: &Api, request: EnablePushRequest) -> Result<String, Refusal> {
-    api.handlers().check_level(LEVEL_5)?;
     let (app, mut changes) = (AppId::from_field("app", &request.app)?, api.node.meta.watch());
     for _ in 0..ATTEMPTS {
         let view = changes.borrow_and_update().clone().ok_or(Reason::Unavailable)?;

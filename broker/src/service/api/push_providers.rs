@@ -1,10 +1,7 @@
 //! Reads and changes an app's credentials for Web Push, APNs and FCM, and its translations. No response
 //! contains a private key.
 
-use stentor_engine::{
-    push::{GOOGLE_TOKEN_URL, providers, texts},
-    rules::LEVEL_6,
-};
+use stentor_engine::push::{GOOGLE_TOKEN_URL, providers, texts};
 use stentor_proto::{
     ids::AppId,
     reason::Reason,
@@ -57,9 +54,6 @@ pub(super) async fn set(api: &Api, app: &AppId, request: SetPushProvidersRequest
             providers::put(&mut all.fcm, &mut all.additional_fcm, new, set.add)?;
         }
         texts::change(&mut all.push_texts, &request.translations)?;
-        if providers::needs_level_6(all) {
-            api.handlers().check_level(LEVEL_6)?;
-        }
         Ok((checks.describe)(all))
     })
     .await

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use stentor_engine::{
-    apply::APP_REMOVAL,
     command,
     effect::Outcome,
     slots::{self, Slots, is_wrong_shard},
@@ -38,7 +37,6 @@ pub(super) async fn run(
     is_operator: bool,
     request: RemoveAppRequest,
 ) -> Result<RemoveAppResponse, Refusal> {
-    api.handlers().check_level(APP_REMOVAL)?;
     let app = if is_operator { AppId::from_field("app", &request.app)? } else { admin.app.clone() };
     let admin = &Claims { app, ..admin.clone() };
     let node = &api.node;

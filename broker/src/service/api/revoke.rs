@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use stentor_engine::{command, meta::access::FOREVER_MS, rules::LEVEL_5};
+use stentor_engine::{command, meta::access::FOREVER_MS};
 use stentor_proto::{
     Bytes,
     ids::{AppId, DeviceId, META_SHARD, SIGNED_OUT, UserId},
@@ -22,9 +22,6 @@ const ERASURE_KEPT_MS: u64 = 31 * 24 * 3_600 * 1_000;
 
 /// Revokes tokens, and returns when the revocation ends.
 pub(super) async fn revoke(node: &Node, admin: &Claims, asked: RevokeRequest) -> Result<RevokeResponse, Refusal> {
-    if asked.issued_upto_ms > 0 && node.levels.active() < LEVEL_5 {
-        return Err(Reason::NotBuilt.with("`issuedUptoMs` needs all brokers to be upgraded"));
-    }
     commit(node, checked(node, &admin.app, &asked)?).await
 }
 
@@ -33,9 +30,7 @@ pub(super) async fn erased(node: &Node, admin: &Claims, user: &UserId) -> Result
     let asked = RevokeRequest { user: erased_name(admin.app.as_str(), user.as_str()), ..RevokeRequest::default() };
     let mut revoke = checked(node, &admin.app, &asked)?;
     revoke.until_ms = revoke.until_ms.max(revoke.issued_ms + ERASURE_KEPT_MS);
-    if node.levels.active() >= LEVEL_5 {
-        revoke.replaces_user = Bytes::copy_from_slice(user.as_str().as_bytes());
-    }
+    revoke.replaces_user = Bytes::copy_from_slice(user.as_str().as_bytes());
     commit(node, revoke).await.map(drop)
 }
 
@@ -57,9 +52,6 @@ pub(super) async fn sign_out(node: &Node, sign_out: Revoke) -> Result<(), Refusa
 async fn record(node: &Node, revoke: Revoke) -> Result<(), Refusal> {
     let made = command::revoke(revoke);
     command::validate(&made)?;
-    if command::since(&made) > node.levels.active() {
-        return Err(Reason::NotBuilt.with("not before all brokers are upgraded"));
-    }
     router::commit(node, META_SHARD, &made).await
 }
 

@@ -1,6 +1,6 @@
 //! Reads and changes the cluster's safeguards. Both run on the leader of the meta shard.
 
-use stentor_engine::{command, meta::cluster_key, rows::Row, rules::LEVEL_5};
+use stentor_engine::{command, meta::cluster_key, rows::Row};
 use stentor_proto::{
     reason::Reason,
     v1::{Refusal, Safeguards, SetSafeguardsRequest},
@@ -19,7 +19,6 @@ pub(super) async fn get(node: &Node) -> Result<Safeguards, Refusal> {
 
 /// Changes those that are set, and returns the result.
 pub(super) async fn set(api: &Api, request: SetSafeguardsRequest) -> Result<Safeguards, Refusal> {
-    api.handlers().check_level(LEVEL_5)?;
     if request.isolate_apps == Some(true) && api.node.operator_keys.lock().is_empty() {
         return Err(Reason::NoOperator.with(
             "`isolateApps` would lock out every admin: first name a readable key of the app `operator` in `[[apps]]` of \

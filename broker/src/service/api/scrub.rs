@@ -53,7 +53,6 @@ async fn ask(api: &Api, broker: &BrokerInfo, metadata: &MetadataMap, request: &S
         }
         match unary::call::<admin::Scrub>(api.peer_api(broker).ok_or("unreachable")?, metadata.clone(), request).await {
             Ok(mut response) => response.brokers.pop().ok_or("unreachable"),
-            Err(status) if status.code() == tonic::Code::Unimplemented => Err("outdated"),
             Err(status) if crate::status::to_refusal(&status).is_some() => Err("lagging"),
             Err(_) => Err("unreachable"),
         }

@@ -1,7 +1,6 @@
 //! `Admin/GetSearchStatus` and `Admin/ChangeSearch`. Both run on the leader of the meta shard.
 
 use stentor_api::{SEARCH_CONSUMER, SEARCH_LANGUAGES};
-use stentor_engine::rules::LEVEL_6;
 use stentor_proto::{
     ids::AppId,
     internal::SearchSettings,
@@ -36,9 +35,7 @@ pub(super) async fn change(
     request: &ChangeSearchRequest,
 ) -> Result<ChangeSearchResponse, Refusal> {
     Reason::Malformed.at_most("clientId", request.client_id.len(), CLIENT_ID_BYTES, "bytes")?;
-    if request.languages.is_some() {
-        api.handlers().check_level(LEVEL_6)?;
-    } else if request.enabled.is_none() && !request.rebuild {
+    if request.languages.is_none() && request.enabled.is_none() && !request.rebuild {
         return Err(Reason::Malformed.with("`enabled`, `rebuild` or `languages` must be set"));
     }
     integrations::change(api, app, |all| {

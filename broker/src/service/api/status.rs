@@ -169,10 +169,6 @@ impl Api {
         }
         let (request, asked_ms) = (ShardsRequest { broker: peer.name.clone() }, self.node.host.machine_ms());
         let report = unary::call::<admin::Shards>(self.api_of(via)?, metadata.clone(), &request).await?;
-        // An older release responds for itself.
-        if !is_direct && report.broker != peer.name {
-            return Err(because(Reason::Unavailable));
-        }
         // It read its clock at some moment of the call, so only the offset beyond that span is certain.
         let nearest_ms = report.time_ms.max(asked_ms).min(self.node.host.machine_ms());
         let ahead_ms = (report.time_ms > 0).then(|| report.time_ms as i64 - nearest_ms as i64);

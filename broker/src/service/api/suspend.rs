@@ -4,7 +4,6 @@ use stentor_engine::{
     command,
     meta::{access, is_in_force, suspended_key},
     rows::Row,
-    rules::LEVEL_5,
 };
 use stentor_proto::{
     ids::{AppId, UserId},
@@ -30,7 +29,6 @@ pub(super) async fn set(
     admin: &Claims,
     request: SuspendUserRequest,
 ) -> Result<SuspendUserResponse, Refusal> {
-    api.handlers().check_level(LEVEL_5)?;
     let (user, for_ms) = (UserId::from_field("user", &request.user)?, request.for_ms);
     if request.lift {
         if for_ms > 0 {

@@ -96,7 +96,6 @@ pub(super) async fn create(
     request: CreateWebhookRequest,
 ) -> Result<WebhookWithSecret, Refusal> {
     let wanted = settings::merged(settings::defaults(), request.settings.unwrap_or_default())?;
-    api.handlers().check_level(settings::since(&wanted))?;
     api.services().outbound.check("url", wanted.url()).await?;
     let secret = secret_for(api, &request.client_id)?;
     let (id, created_ms) = (format!("wh_{}", hex(&secret.request[..8])), secret.created_ms);
@@ -140,7 +139,6 @@ pub(super) async fn list(
 
 pub(super) async fn update(api: &Api, app: &AppId, request: UpdateWebhookRequest) -> Result<Webhook, Refusal> {
     let (mut change, now_ms) = (request.settings.unwrap_or_default(), api.node.wall_ms());
-    api.handlers().check_level(settings::since(&change))?;
     let old_url = get(api, app, &request.webhook).await?.settings.unwrap_or_default().url.unwrap_or_default();
     // A caller may send back the URL of a response.
     change.url.take_if(|url| *url == masked(&old_url));

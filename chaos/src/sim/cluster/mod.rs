@@ -4,6 +4,7 @@
 mod access;
 mod aims;
 mod regions;
+mod upgrade;
 
 use std::{
     net::{IpAddr, Ipv4Addr},
@@ -13,7 +14,7 @@ use std::{
 
 use parking_lot::Mutex;
 use stentor_broker::{Broker, Environment, Place, ReadyError, StartError, StoreTuning};
-use stentor_engine::rules::LEVEL_4;
+use stentor_engine::rules::LEVEL_5;
 use stentor_gateway::Gateway;
 use stentor_proto::internal::ShardPlacement;
 use stentor_raft_store::{DiskError, MemoryDisk, Pause};
@@ -51,7 +52,7 @@ struct BrokerPlace {
     disks: u64,
     /// It is not started, whichever fault ends.
     is_absent: bool,
-    /// It starts as the last release.
+    /// It starts as a release below the oldest supported apply level.
     is_old: bool,
     /// A promotion has given its directory up.
     is_fenced: bool,
@@ -138,6 +139,9 @@ impl Cluster {
                 disk.set_faults(plan.disks);
             }
             cluster.start_broker(n).await;
+        }
+        if plan.upgrades {
+            Box::pin(cluster.upgrade(seed, plan)).await?;
         }
         for n in 0..plan.gateways {
             cluster.start_gateway(n).await;
@@ -245,11 +249,6 @@ impl Cluster {
         self.0.brokers.lock()[n].is_absent = is_absent;
     }
 
-    /// Lets a broker start as this release from now on.
-    pub(super) fn upgrade(&self, n: usize) {
-        self.0.brokers.lock()[n].is_old = false;
-    }
-
     fn problem(&self, what: String) {
         self.0.network.transcript().note("problem", &[], what.as_bytes());
         self.0.problems.lock().push(what);
@@ -263,7 +262,7 @@ impl Cluster {
                 |place| {
                     place.life += 1;
                     place.tasks = Pause::default();
-                    (place.disk.clone(), place.life, place.is_old.then_some(LEVEL_4))
+                    (place.disk.clone(), place.life, place.is_old.then_some(LEVEL_5))
                 },
             )
         }) else {

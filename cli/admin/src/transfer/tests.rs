@@ -76,7 +76,7 @@ impl Place {
     fn send(&mut self, user: &str, send_no: u64, item: RunItem) {
         let item = command::checked_item(item, 1 << 20);
         let run = SendRun { actor: Some(actor(user)), send_no, items: vec![item], ..SendRun::default() };
-        self.take(&command::send_run(&app(), &tea(), run, LEVEL));
+        self.take(&command::send_run(&app(), &tea(), run));
     }
 
     fn relate(&mut self, user: &str, seq: u64, relation: Relation, text: &str) {

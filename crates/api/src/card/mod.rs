@@ -13,10 +13,8 @@ use serde_json::Value;
 use stentor_engine::{
     conversation::relate::card::{TASK_ID_BYTES, TASKS, is_task_id},
     rows::MOST,
-    rules::{LEVEL_5, LEVEL_6},
 };
 use stentor_proto::{
-    ids::ApplyLevel,
     internal::{CardRules, RunItem},
     reason::Reason,
     text::quoted,
@@ -129,10 +127,9 @@ pub fn type_of(content_type: &[u8]) -> Option<&'static str> {
 /// an invoice unless the sender `may_sell`.
 pub fn checked(
     (item, refusal): (RunItem, Option<Refusal>),
-    level: ApplyLevel,
     may_sell: impl FnOnce() -> bool,
 ) -> (RunItem, Option<Refusal>) {
-    let checked = match check(&item.content_type, &item.body, level) {
+    let checked = match Card::parse(&item.content_type, &item.body) {
         Ok(Some(Card::Invoice(_))) if !may_sell() => {
             Err(Reason::PermissionDenied.with("only admin tokens and bots with the scope PAYMENTS send invoices"))
         }
@@ -145,17 +142,6 @@ pub fn checked(
             (RunItem { sent_at_ms: item.sent_at_ms, refused, ..RunItem::default() }, Some(refusal))
         }
     }
-}
-
-/// As [`Card::parse`], but a cluster below apply level 5 takes no card, and one below level 6 no anonymous or final poll.
-pub(crate) fn check(content_type: &[u8], body: &[u8], level: ApplyLevel) -> Result<Option<Card>, Refusal> {
-    if level < LEVEL_5 && type_of(content_type).is_some() {
-        return Err(Reason::NotBuilt.with("no cards before all brokers are upgraded"));
-    }
-    if level < LEVEL_6 && crate::poll::rules(content_type, body).is_some_and(|poll| poll.anonymous || poll.is_final) {
-        return Err(Reason::NotBuilt.with("no anonymous or final polls before all brokers are upgraded"));
-    }
-    Card::parse(content_type, body)
 }
 
 impl Card {

@@ -85,13 +85,12 @@ fn cards_at_their_limits_are_valid() {
 
 #[test]
 fn no_spelling_of_a_content_type_avoids_the_check() {
-    let refused = |content_type: &'static str, level| {
+    let refused = |content_type: &'static str| {
         let item = RunItem { content_type: content_type.into(), body: "{}".into(), ..RunItem::default() };
-        Reason::from_number(checked((item, None), ApplyLevel(level), || true).0.refused)
+        Reason::from_number(checked((item, None), || true).0.refused)
     };
-    assert_eq!(refused(" Application/VND.stentor.Invoice+JSON ; charset=utf-8", 5), Some(Reason::BadCard));
-    assert_eq!(refused(TASK_LIST, 4), Some(Reason::NotBuilt), "a replica of level 4 does not know BAD_CARD");
-    assert_eq!(refused("application/json", 4), None);
+    assert_eq!(refused(" Application/VND.stentor.Invoice+JSON ; charset=utf-8"), Some(Reason::BadCard));
+    assert_eq!(refused("application/json"), None);
 }
 
 fn file(changes: Value) -> v1::CalendarFile {

@@ -1,6 +1,6 @@
 //! Stores and reads the avatars of users and conversations.
 
-use stentor_engine::{avatar, command, rules::LEVEL_5};
+use stentor_engine::{avatar, command};
 use stentor_proto::{
     Message,
     internal::{Audience, ChangeDetails, Lookup},
@@ -22,7 +22,6 @@ impl Handlers {
         claims: &Claims,
         request: SetUserAvatarRequest,
     ) -> Result<SetAvatarResponse, Refusal> {
-        self.check_level(LEVEL_5)?;
         let image = image::prepare(&request.image)?;
         let picture = avatar::picture(&image);
         let profile = Profile { picture: Some(picture.clone()), ..Profile::default() };
@@ -31,7 +30,6 @@ impl Handlers {
     }
 
     pub(crate) async fn user_avatar(&self, claims: &Claims, request: GetUserAvatarRequest) -> Result<Avatar, Refusal> {
-        self.check_level(LEVEL_5)?;
         let user = if request.user.is_empty() { claims.user.clone() } else { user_id(&request.user)? };
         if self.hides_field(claims, "@picture") {
             return Err(Reason::UnknownAvatar.refusal());
@@ -45,7 +43,6 @@ impl Handlers {
         claims: &Claims,
         request: SetConversationAvatarRequest,
     ) -> Result<SetAvatarResponse, Refusal> {
-        self.check_level(LEVEL_5)?;
         let conversation = conversation_id(&request.conversation)?;
         if conversation.direct_users().is_some() {
             return Err(Reason::DirectIsFixed.with("a direct conversation shows the avatars of its users"));

@@ -7,7 +7,6 @@ use std::{
 };
 
 use futures_util::{StreamExt, stream};
-use stentor_engine::rules::LEVEL_5;
 use stentor_proto::{
     ids::{ClientId, UserId},
     internal::change_participant::Change,
@@ -123,7 +122,6 @@ impl Handlers {
         if !claims.admin {
             return Err(Reason::AdminOnly.refusal());
         }
-        self.check_level(LEVEL_5)?;
         if items == 0 {
             return Err(Reason::Malformed.invalid(field, "empty", "at least 1 item"));
         }

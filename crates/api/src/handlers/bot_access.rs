@@ -5,7 +5,6 @@ use stentor_engine::{
     bot::{delivery::MAX_CONNECTIONS, methods, registry, scope},
     limits,
     rate::{Class, Cost, Meter, Payer},
-    rules::{LEVEL_5, LEVEL_6},
 };
 use stentor_proto::{
     Bytes, Message,
@@ -34,7 +33,6 @@ const MAX_SECRET_BYTES: usize = 256;
 impl Handlers {
     /// The calling bot, or NOT_A_BOT. Besides the bot's own token, only an admin who acts as the bot has such claims.
     pub fn bot_of(&self, claims: &Claims) -> Result<Bot, Refusal> {
-        self.check_level(LEVEL_5)?;
         let all = self.cluster.integrations(&claims.app);
         let stored = scope::find(&all, claims.user.as_str()).filter(|_| !claims.admin);
         stored.map(registry::shown).ok_or_else(|| Reason::NotABot.refusal())
@@ -163,12 +161,6 @@ impl Handlers {
         let allowed_updates = request.allowed_updates.take().filter(|it| it.types != stored.allowed_updates);
         let bytes = allowed_updates.as_ref().map_or(0, stentor_proto::Message::encoded_len);
         Reason::Malformed.at_most("allowedUpdates", bytes, MAX_ALLOWED_BYTES, "bytes")?;
-        if !request.certificate_sha256.is_empty() {
-            self.check_level(LEVEL_6)?;
-        }
-        if self.cluster.level() < LEVEL_6 {
-            request.max_connections = 0;
-        }
         let keep_webhook = request.keep_url;
         let webhook = Some(request).filter(|request| !request.url.is_empty() && !keep_webhook);
         if (keep_webhook || webhook == stored.webhook) && allowed_updates.is_none() {

@@ -3,10 +3,7 @@
 
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use ring::hmac;
-use stentor_engine::{
-    bot::{numbers, registry},
-    rules::LEVEL_5,
-};
+use stentor_engine::bot::{numbers, registry};
 use stentor_proto::{
     ids::{AppId, UserId},
     internal::StoredBot,
@@ -45,7 +42,6 @@ impl Handlers {
         stored: &StoredBot,
         request: GetBotAddressRequest,
     ) -> Result<BotAddress, Refusal> {
-        self.check_level(LEVEL_5)?;
         let (bot, conversation) = (registry::shown(stored), request.conversation);
         let user = UserId::from_field("user", &bot.user)?;
         let claims = Claims { app: app.clone(), user, device: None, admin: false, expires_s: 0 };

@@ -1,7 +1,7 @@
 //! Task lists and calendar events. As for a vote, the handler reads the card as the caller and passes its rules and its
 //! version in the command.
 
-use stentor_engine::{limits, rules::LEVEL_5};
+use stentor_engine::limits;
 use stentor_proto::{
     Bytes, Message,
     internal::{CardRules, Relate},
@@ -44,7 +44,6 @@ pub(super) fn edited_rules(earlier: &Earlier, edit: &Relate) -> Result<Option<Bo
 impl Handlers {
     /// Returns the states of cards.
     pub async fn get_cards(&self, claims: &Claims, request: GetCardsRequest) -> Result<GetCardsResponse, Refusal> {
-        self.check_level(LEVEL_5)?;
         self.query::<cards::Get>(claims, conversation_id(&request.conversation)?.as_str(), &request).await
     }
 
@@ -73,7 +72,6 @@ impl Handlers {
         (change, assignee): (CardChange, Bytes),
         client_id: &str,
     ) -> Result<RelateResponse, Refusal> {
-        self.check_level(LEVEL_5)?;
         for _ in 0..ATTEMPTS {
             let earlier = self.earlier(claims, conversation, seq).await?;
             let card = Card::parse(&earlier.content_type, &earlier.body).ok().flatten();
@@ -106,7 +104,6 @@ impl Handlers {
         claims: &Claims,
         request: GetCalendarFileRequest,
     ) -> Result<CalendarFile, Refusal> {
-        self.check_level(LEVEL_5)?;
         let GetCalendarFileRequest { conversation, seq } = request;
         let after_seq = Some(seq.checked_sub(1).ok_or(Reason::UnknownEvent)?);
         let asked = HistoryRequest { conversation: conversation.clone(), after_seq, limit: 1, ..Default::default() };

@@ -188,11 +188,8 @@ impl Handlers {
         let archived = request.archived;
         let handlers = &self.allowing_partial(request.allow_partial).with_fields(request.with_fields);
         // Without it a shard lists everything, as sessions need.
-        if *request.request.get_or_insert_default() {
-            self.check_level(stentor_engine::rules::LEVEL_5)?;
-        }
+        request.request.get_or_insert_default();
         let state = self.own_list(claims, request, "").await?;
-        // A broker of an earlier release tells of all, and none is archived then.
         let is_wanted = |listed: &UserConversationState| {
             let is_archived = listed.view.as_ref().is_some_and(|view| view.archived);
             !listed.removed && archived.is_none_or(|wanted| wanted == is_archived)

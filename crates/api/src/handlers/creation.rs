@@ -14,7 +14,7 @@ use stentor_transport::token::Claims;
 use super::Handlers;
 
 impl Handlers {
-    /// The `setup` of the command; `None` if the request has only the fields of release 0.2.0.
+    /// The `setup` of the command; `None` if the request needs none.
     pub(super) async fn prepare_create(
         &self,
         claims: &Claims,

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use stentor_engine::{command, effect::Outcome, rules::LEVEL_5};
+use stentor_engine::{command, effect::Outcome};
 use stentor_proto::{
     ids::ConversationId,
     internal::{Clear, DeleteConversation, DeleteForMe, SetView},
@@ -78,7 +78,6 @@ impl Handlers {
         request: DeleteForMeRequest,
     ) -> Result<DeleteForMeResponse, Refusal> {
         let (conversation, seq) = (conversation_id(&request.conversation)?, request.seq);
-        self.check_level(LEVEL_5)?;
         match self.read_earlier(claims, conversation.as_str(), seq).await {
             // After an earlier attempt the message is no longer visible. `apply` tells the two cases apart.
             Err(refusal) if refusal.reason != Reason::UnknownEvent.code() => return Err(refusal),

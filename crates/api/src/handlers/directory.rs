@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use stentor_engine::{bot::scope, rules::LEVEL_5, slots};
+use stentor_engine::{bot::scope, slots};
 use stentor_proto::{
     Message,
     directory_queries::Names,
@@ -31,7 +31,6 @@ impl Handlers {
         request: SearchUsersRequest,
         max_bytes: usize,
     ) -> Result<SearchUsersResponse, Refusal> {
-        self.check_level(LEVEL_5)?;
         Reason::Malformed.at_most("query", request.query.len(), MAX_QUERY_BYTES, "bytes")?;
         let config = self.cluster.app_config(&claims.app);
         let directory = config.policy.as_ref().filter(|_| !claims.admin).map(|policy| policy.directory());

@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
-use stentor_engine::{command, feed::wakeups, rules::LEVEL_5, slots};
+use stentor_engine::{command, feed::wakeups, slots};
 use stentor_proto::{
     Bytes, Message, feed,
     ids::{AppId, META_SHARD, ShardId},
@@ -159,14 +159,12 @@ impl Handlers {
     }
 
     fn feed_lookup<M: Method>(&self, app: &AppId, shard: ShardId, request: &M::Request) -> Result<Lookup, Refusal> {
-        self.check_level(LEVEL_5)?;
         let what = Some(What::Query(Rpc { method: M::PATH.into(), request: request.encode_to_vec().into() }));
         let (app, user) = (app.to_string(), READER.to_owned());
         Ok(Lookup { shard: shard.0, app, user, admin: true, what, ..Lookup::default() })
     }
 
     async fn change_feed(&self, app: &AppId, shard: ShardId, change: ChangeFeed) -> Result<(), Refusal> {
-        self.check_level(LEVEL_5)?;
         let made = command::change_feed(app, change);
         command::validate(&made)?;
         let outcome = self.cluster.propose(shard, command::encode(&made)).await?.into_iter().next();

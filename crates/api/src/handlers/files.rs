@@ -6,7 +6,6 @@ use stentor_engine::{
     command,
     conversation::files::{self, KEY_BYTES, read, staging},
     effect::Outcome,
-    rules::LEVEL_5,
 };
 use stentor_proto::{
     Bytes, Message,
@@ -77,7 +76,6 @@ impl Handlers {
         client_id: &str,
     ) -> Result<String, Refusal> {
         let (target, host) = (conversation_id(conversation)?, self.cluster.host());
-        self.check_level(LEVEL_5)?;
         self.check_labels(claims, &[("filename", &file.name)])?;
         let drawn = files::id_of(Salt { high: host.random(), low: host.random() });
         let file = File { id: drawn.clone(), ..files::described(file) };
@@ -207,19 +205,12 @@ impl Handlers {
         Ok(existing)
     }
 
-    /// A page of the files whose rows have changed in a shard. A broker without this query counts as a gap in its journal.
+    /// A page of the files whose rows have changed in a shard.
     pub async fn changed_files(&self, shard: ShardId, cursor: &FileCursor) -> Result<ChangedFiles, Refusal> {
-        let gap = ChangedFiles { has_gap: true, ..ChangedFiles::default() };
-        if self.cluster.level() < LEVEL_5 {
-            return Ok(gap);
-        }
         let what =
             Some(What::Query(Rpc { method: read::Changes::PATH.into(), request: cursor.encode_to_vec().into() }));
         let lookup = Lookup { shard: shard.0, user: "files".into(), admin: true, what, ..Lookup::default() };
-        match self.run_query(lookup).await {
-            Err(refusal) if refusal.reason == Reason::NotBuilt.code() => Ok(gap),
-            response => decode_response(response?),
-        }
+        decode_response(self.run_query(lookup).await?)
     }
 
     /// A file as the API returns it. It has addresses if these handlers come from [`Self::for_caller`] with the same caller,
@@ -313,7 +304,6 @@ impl Handlers {
         query: &FileQuery,
     ) -> Result<FoundFiles, Refusal> {
         let conversation = conversation_id(&query.conversation)?;
-        self.check_level(LEVEL_5)?;
         let lookup = self.query_lookup(claims, conversation.as_str(), Find::PATH, query.encode_to_vec().into())?;
         decode_response(self.run_query(Lookup { audience: audience as i32, ..lookup }).await?)
     }

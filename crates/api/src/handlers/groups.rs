@@ -9,10 +9,7 @@ pub(crate) mod token;
 use std::{collections::BTreeMap, time::Duration};
 
 use futures_util::{StreamExt, stream};
-use stentor_engine::{
-    consumer_groups::{self, KIND, check_name, consumer},
-    rules::LEVEL_5,
-};
+use stentor_engine::consumer_groups::{self, KIND, check_name, consumer};
 use stentor_proto::{
     ids::{AppId, ClientId, ShardId},
     internal::{ChangeGroup, ConsumerGroup, FeedConsumer, FeedProgress, FeedRead, GroupChange},
@@ -109,7 +106,6 @@ impl Handlers {
         _: ListGroupsRequest,
     ) -> Result<ListGroupsResponse, Refusal> {
         let (app, deadline) = (app_of_admin(claims)?, Instant::now() + LIST_TIMEOUT);
-        self.check_level(LEVEL_5)?;
         let shards = self.feed_shards()?;
         let mut listed = ListGroupsResponse { shards: shards.len() as u32, ..Default::default() };
         let asked: Vec<_> = shards.into_iter().map(|it| timeout_at(deadline, self.list_consumers(app, it))).collect();
@@ -198,9 +194,8 @@ impl Handlers {
         Err(Reason::Unavailable.refusal())
     }
 
-    /// The cluster's instance. Groups are unavailable below apply level 5 and during a restore.
+    /// The cluster's instance. Groups are unavailable during a restore.
     fn feed_instance(&self) -> Result<u64, Refusal> {
-        self.check_level(LEVEL_5)?;
         match self.cluster.instance() {
             0 => Err(Reason::Unavailable.with("the feed is unavailable until the restore has ended")),
             instance => Ok(instance),

@@ -3,7 +3,6 @@
 //! A link's token goes only to the link's creator. It is never stored or logged.
 
 use stentor_engine::{
-    apply::FIRST_RESULTS,
     command,
     conversation::guard::{LINK_NAME_BYTES, link_name},
     effect::Outcome,
@@ -71,8 +70,7 @@ impl Handlers {
         let (conversation, host) = (conversation_id(&conversation)?, self.cluster.host());
         let client_id = if client_id.is_empty() { fresh_id(host) } else { client_id };
         ClientId::check_field("clientId", client_id.as_bytes())?;
-        let (salt, keeps_salt) =
-            (Salt { high: host.random(), low: host.random() }, self.cluster.level() >= FIRST_RESULTS);
+        let salt = Salt { high: host.random(), low: host.random() };
         let token = |salt| join_token::make(&conversation, salt, &client_id);
         let link = ChangeLink {
             actor: Some(actor(claims)),
@@ -82,19 +80,13 @@ impl Handlers {
             max_uses,
             approval,
             client_key: Some(client_key(host, &join_token::key(&client_id), 0)),
-            salt: keeps_salt.then_some(salt),
+            salt: Some(salt),
         };
         let made = command::change_link(&claims.app, &conversation, link);
-        let (token, stamp) = match self.propose(&claims.app, &conversation, &made).await {
-            Ok(Outcome::Accepted { stamp, .. }) => (token(salt), stamp),
-            Ok(Outcome::LinkRepeated { salt, stamp }) => (token(salt), stamp),
-            Ok(_) => return Err(Reason::Internal.refusal()),
-            Err(refusal) if !keeps_salt && refusal.reason == Reason::ClientIdReused.code() => {
-                let message =
-                    "`clientId` has created a link already; below apply level 5 its token is returned only once";
-                return Err(Reason::ClientIdReused.with(message));
-            }
-            Err(refusal) => return Err(refusal),
+        let (token, stamp) = match self.propose(&claims.app, &conversation, &made).await? {
+            Outcome::Accepted { stamp, .. } => (token(salt), stamp),
+            Outcome::LinkRepeated { salt, stamp } => (token(salt), stamp),
+            _ => return Err(Reason::Internal.refusal()),
         };
         let link = JoinLink {
             link: link_name(&join_token::hash(&token)[..LINK_NAME_BYTES]),

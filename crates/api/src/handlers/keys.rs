@@ -9,7 +9,6 @@ use std::{
 use futures_util::{StreamExt, TryStreamExt, future::try_join_all, stream};
 use ring::signature::{ED25519, UnparsedPublicKey};
 use stentor_engine::{
-    rules::{LEVEL_5, LEVEL_6},
     slots,
     user::keys::{self, packages::CLAIM_BYTES},
 };
@@ -66,7 +65,6 @@ impl Handlers {
     }
 
     pub(crate) async fn get_keys(&self, claims: &Claims, request: GetKeysRequest) -> Result<GetKeysResponse, Refusal> {
-        self.check_level(LEVEL_5)?;
         let user = if request.user.is_empty() { claims.user.clone() } else { user_id(&request.user)? };
         self.query::<GetKeys>(claims, user.as_str(), &GetKeysRequest { user: user.to_string() }).await
     }
@@ -77,7 +75,6 @@ impl Handlers {
         request: PublishKeysRequest,
         via: Via,
     ) -> Result<PublishKeysResponse, Refusal> {
-        self.check_level(LEVEL_5)?;
         let device = claims.device.as_ref().ok_or_else(|| Reason::UnknownDevice.with("the token names no device"))?;
         if !self.may_have_keys(&claims.app) {
             return Err(Reason::EncryptionForbidden.with("the app has not set its encryption policy"));
@@ -120,10 +117,7 @@ impl Handlers {
         if stored.is_some() && new <= stored && request.secrets != replaces {
             return Err(Reason::PermissionDenied.with("`secrets` must be newer than the stored ones, and signed"));
         }
-        Ok(match self.cluster.level() >= LEVEL_6 {
-            true => Change::Recovery(RecoveryChange { share: Some(request), replaces }),
-            false => Change::Share(request),
-        })
+        Ok(Change::Recovery(RecoveryChange { share: Some(request), replaces }))
     }
 
     pub(crate) async fn put_archive_part(
@@ -140,7 +134,6 @@ impl Handlers {
         claims: &Claims,
         request: M::Request,
     ) -> Result<M::Response, Refusal> {
-        self.check_level(LEVEL_5)?;
         self.query::<M>(claims, claims.user.as_str(), &request).await
     }
 
@@ -202,7 +195,6 @@ impl Handlers {
     }
 
     async fn key_holders(&self, claims: &Claims, conversation: &str) -> Result<KeyHolders, Refusal> {
-        self.check_level(LEVEL_5)?;
         let request = KeyHoldersRequest { conversation: conversation_id(conversation)?.to_string() };
         self.query::<Holders>(claims, conversation, &request).await
     }

@@ -1,13 +1,6 @@
 //! Sends messages, and reads history, receipt counts and a device's send state.
 
-use stentor_engine::{
-    command,
-    conversation::extras,
-    effect::Outcome,
-    limits,
-    rules::{LEVEL_4, LEVEL_5},
-    session::signals,
-};
+use stentor_engine::{command, conversation::extras, effect::Outcome, limits, session::signals};
 use stentor_proto::{
     ids::{AppId, ConversationId},
     internal::{Audience, ClientKey, Heads, Predecessor, Read, ReadThread, RunItem, SendRun},
@@ -72,7 +65,7 @@ impl Handlers {
     ) -> Result<Sent, Refusal> {
         run.items.iter_mut().for_each(|item| item.after = after.take());
         let (send_no, began) = (run.send_no, Instant::now());
-        let made = command::send_run(app, &conversation, run, self.cluster.level());
+        let made = command::send_run(app, &conversation, run);
         match self.propose(app, &conversation, &made).await.map_err(|refusal| explained(refusal, invalid))? {
             Outcome::Accepted { seq, stamp, repeat, .. } => {
                 if !repeat {
@@ -99,7 +92,7 @@ impl Handlers {
         let numbers = (first.send_no, sends.iter().map(|send| send.done_no).max().unwrap_or(0));
         let items = sends.into_iter().map(|send| self.item(claims, send, None).0).collect();
         let (run, refused) = self.run(claims, &conversation, numbers, (items, self.checks(claims).as_deref())).await;
-        let command = command::send_run(&claims.app, &conversation, run, self.cluster.level());
+        let command = command::send_run(&claims.app, &conversation, run);
         command::validate(&command)?;
         let began = Instant::now();
         let outcomes = self.cluster.propose(shard, command::encode(&command)).await?;
@@ -119,7 +112,7 @@ impl Handlers {
         client_key: Option<ClientKey>,
     ) -> (RunItem, Option<Refusal>) {
         let checked = command::try_item(command::item_of(send, client_key), self.cluster.services().max_body_bytes);
-        crate::card::checked(checked, self.cluster.level(), || self.may_sell(claims))
+        crate::card::checked(checked, || self.may_sell(claims))
     }
 
     /// The role that the app's policy requires of the caller for a text with these entities; 0: none.
@@ -172,12 +165,7 @@ impl Handlers {
         if request.held && !claims.admin {
             return Err(Reason::AdminOnly.refusal());
         }
-        if request.thread > 0 {
-            self.check_level(LEVEL_4)?;
-        }
-        if check_filters(&request)? {
-            self.check_level(LEVEL_5)?;
-        }
+        check_filters(&request)?;
         let is_held = request.held;
         let read = Read {
             id: 0,
@@ -207,10 +195,6 @@ impl Handlers {
 
     /// As [`Self::signal`], for one whose text has passed the word filters.
     pub(super) async fn relay_signal(&self, claims: &Claims, signal: Signal) -> Result<SignalResponse, Refusal> {
-        // A broker of an earlier release would relay it without its address.
-        if !signal.to_user.is_empty() {
-            self.check_level(LEVEL_5)?;
-        }
         self.query::<messages::Signal>(claims, &signal.conversation, &signal).await
     }
 
@@ -233,7 +217,6 @@ impl Handlers {
         request: CountReceiptsRequest,
     ) -> Result<CountReceiptsResponse, Refusal> {
         let conversation = conversation_id(&request.conversation)?;
-        self.check_level(LEVEL_4)?;
         Reason::Malformed.at_most("seqs", request.seqs.len(), limits::LIST_PAGE as usize, "entries")?;
         self.query::<CountReceipts>(claims, conversation.as_str(), &request).await
     }
@@ -265,8 +248,8 @@ impl Handlers {
     }
 }
 
-/// Refuses filters that contradict each other, and returns whether the request has any.
-fn check_filters(request: &HistoryRequest) -> Result<bool, Refusal> {
+/// Refuses filters that contradict each other.
+fn check_filters(request: &HistoryRequest) -> Result<(), Refusal> {
     Reason::Malformed.at_most("seqs", request.seqs.len(), limits::LIST_PAGE as usize, "entries")?;
     let is_bounded = request.after_seq.is_some() || request.before_seq.is_some();
     let (is_around, has_seqs) = (request.around_ms.is_some(), !request.seqs.is_empty());
@@ -285,5 +268,5 @@ fn check_filters(request: &HistoryRequest) -> Result<bool, Refusal> {
     if request.without_thread_replies && !request.folded && !request.messages_only {
         return Err(Reason::Malformed.with("`withoutThreadReplies` needs `folded` or `messagesOnly`"));
     }
-    Ok(is_filtered)
+    Ok(())
 }

@@ -57,7 +57,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use stentor_engine::{command, effect::Outcome, limits, slots};
 use stentor_proto::{
     Bytes,
-    ids::{AppId, ApplyLevel, ConversationId, ShardId, UserId},
+    ids::{AppId, ConversationId, ShardId, UserId},
     internal::{Actor, ClientKey, Command, Heads, Lookup, UserState, lookup, lookup_done},
     reason::Reason,
     text::quoted,
@@ -116,14 +116,6 @@ impl Handlers {
         self.cluster.shard_of(app, id).map_err(Reason::refusal)
     }
 
-    /// Refuses what the cluster's rules do not know yet.
-    pub fn check_level(&self, since: ApplyLevel) -> Result<(), Refusal> {
-        match since > self.cluster.level() {
-            true => Err(Reason::NotBuilt.with("not before all brokers are upgraded")),
-            false => Ok(()),
-        }
-    }
-
     /// The word filters and the hook that apply to a caller.
     fn checks(&self, claims: &Claims) -> Option<Arc<crate::screening::Checks>> {
         if claims.admin { None } else { self.cluster.content_checks(&claims.app) }
@@ -147,7 +139,6 @@ impl Handlers {
     pub(crate) async fn submit(&self, app: &AppId, target: &str, made: &Command) -> Result<Outcome, Refusal> {
         let shard = self.shard_of(app, target)?;
         command::validate(made)?;
-        self.check_level(command::since(made))?;
         let outcomes = self.cluster.propose(shard, command::encode(made)).await?;
         outcomes.into_iter().next().ok_or_else(|| Reason::OutcomeUnknown.refusal())
     }

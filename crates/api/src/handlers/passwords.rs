@@ -1,9 +1,6 @@
 //! Creates, finds and revokes device passwords (docs/features/sign-in.md).
 
-use stentor_engine::{
-    rules::LEVEL_5,
-    user::{password as passwords, sign_in},
-};
+use stentor_engine::user::{password as passwords, sign_in};
 use stentor_proto::{
     Bytes,
     ids::{AppId, DeviceId, UserId},
@@ -25,7 +22,6 @@ impl Handlers {
         claims: &Claims,
         CreateDevicePasswordRequest { device }: CreateDevicePasswordRequest,
     ) -> Result<CreateDevicePasswordResponse, Refusal> {
-        self.check_level(LEVEL_5)?;
         let creator = self.caller.as_deref().and_then(Caller::as_password_creator);
         let creator =
             creator.ok_or_else(|| Reason::PermissionDenied.with("only a user's own token creates passwords"))?;
@@ -87,17 +83,11 @@ impl Handlers {
         user: &UserId,
         tokens: KeyRevocation,
     ) -> Result<(), Refusal> {
-        if self.cluster.level() < LEVEL_5 {
-            return Ok(());
-        }
         let (claims, command) = (owner(app, user), passwords::revoke(app, user, tokens));
         remove_revoked("the device passwords", Box::pin(self.change_own(&claims, &command))).await
     }
 
     async fn passwords(&self, claims: &Claims) -> Result<Vec<DevicePassword>, Refusal> {
-        if self.cluster.level() < LEVEL_5 {
-            return Ok(Vec::new());
-        }
         Ok(self
             .query::<password_queries::Row>(claims, claims.user.as_str(), &DevicePasswordsRequest {})
             .await?

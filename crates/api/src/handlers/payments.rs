@@ -5,13 +5,7 @@ use std::time::Duration;
 use futures_util::future::try_join;
 use serde::Deserialize;
 use serde_json::json;
-use stentor_engine::{
-    bot::scope,
-    conversation::payment,
-    effect::Outcome,
-    fields::FORWARDED_FROM,
-    rules::{LEVEL_5, LEVEL_6},
-};
+use stentor_engine::{bot::scope, conversation::payment, effect::Outcome, fields::FORWARDED_FROM};
 use stentor_proto::{
     backoff::Backoff,
     ids::AppId,
@@ -72,7 +66,6 @@ impl Handlers {
 
     /// Begins a payment, or continues the caller's unpaid one, and returns the provider's page.
     pub async fn checkout(&self, claims: &Claims, request: CheckoutRequest) -> Result<CheckoutResponse, Refusal> {
-        self.check_level(LEVEL_5)?;
         let CheckoutRequest { conversation, seq, client_id } = request;
         let id = conversation_id(&conversation)?;
         let (seller, invoice) = self.invoice(claims, &conversation, seq).await?;
@@ -90,7 +83,7 @@ impl Handlers {
             repeatable: invoice.repeatable,
             confirm: invoice.confirm,
             checkout: XxHash3_64::oneshot(client_id.as_bytes()),
-            salt: if self.cluster.level() >= LEVEL_6 { self.cluster.host().random::<u64>() % SALTS } else { 0 },
+            salt: self.cluster.host().random::<u64>() % SALTS,
         };
         self.propose(&claims.app, &id, &payment::change(&claims.app, &id, Some(actor(claims)), Step::Begin(begin)))
             .await?;

@@ -9,7 +9,7 @@ use std::{
 };
 
 use futures_util::future::join_all;
-use stentor_engine::{limits, rules::LEVEL_5};
+use stentor_engine::limits;
 use stentor_proto::{
     Bytes,
     ids::{AppId, ClientId},
@@ -55,7 +55,6 @@ impl Handlers {
     /// How many unnumbered sends of a stream [`Self::send_unnumbered`] takes.
     pub(crate) fn pipeline_depth(&self, claims: &Claims) -> usize {
         match self.checks(claims) {
-            _ if self.cluster.level() < LEVEL_5 => 1,
             Some(_) => SCREENED_AT_ONCE,
             None => limits::SESSION_SENDS_IN_FLIGHT,
         }

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use futures_util::{StreamExt, stream};
-use stentor_engine::{access::sight, command, effect::Outcome, gossip::Seen, rules::LEVEL_5};
+use stentor_engine::{access::sight, command, effect::Outcome, gossip::Seen};
 use stentor_proto::{
     Bytes,
     ids::{ConversationId, UserId},
@@ -158,11 +158,9 @@ impl Handlers {
         let direct = |user: &UserId| ConversationId::direct(&claims.user, user).to_string();
         let states = self.states(claims, "", left.iter().map(direct).collect()).await?;
         left.retain(|user| states.get(&direct(user)).is_none_or(|state| state.refusal.is_some()));
-        if self.cluster.level() >= LEVEL_5 {
-            let relations = self.relations_of_caller(claims, left.iter().map(UserId::to_string).collect()).await?;
-            for (contact, _) in relations.iter().filter(|(_, relation)| relation.contact() == ContactState::Contact) {
-                left.remove(contact.as_str());
-            }
+        let relations = self.relations_of_caller(claims, left.iter().map(UserId::to_string).collect()).await?;
+        for (contact, _) in relations.iter().filter(|(_, relation)| relation.contact() == ContactState::Contact) {
+            left.remove(contact.as_str());
         }
         match left.first().filter(|_| !self.is_partial()) {
             Some(user) => Err(Reason::NotAParticipant.with(format!("you have no conversation with {user}"))),
@@ -208,13 +206,10 @@ impl Handlers {
             let what = lookup::What::Presence(LastPresence {});
             let question = self.question(&of, user.as_str(), what)?;
             let found = self.if_available(shard, || self.cluster.lookup(question.clone())).await;
-            match found {
-                Ok(None) => return Ok(None),
-                Ok(Some(lookup_done::Result::Presence(last))) => remember(&mut seen, last),
-                Ok(_) => return Err(Reason::Internal.refusal()),
-                // A broker of an earlier release does not know.
-                Err(refusal) if refusal.reason == Reason::Malformed.code() => {}
-                Err(refusal) => return Err(refusal),
+            match found? {
+                None => return Ok(None),
+                Some(lookup_done::Result::Presence(last)) => remember(&mut seen, last),
+                Some(_) => return Err(Reason::Internal.refusal()),
             }
         }
         let to_others = !claims.admin && user != claims.user;

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use stentor_engine::{gossip::profile_topic, rules::LEVEL_5};
+use stentor_engine::gossip::profile_topic;
 use stentor_gossip::Watch;
 use stentor_proto::{
     ids::UserId,
@@ -64,7 +64,6 @@ impl Handlers {
         request: &WatchProfilesRequest,
         watch: &mut Option<Box<ProfileWatch>>,
     ) -> Result<(), Refusal> {
-        self.check_level(LEVEL_5)?;
         Reason::TooManyParticipants.at_most("users", request.users.len(), MOST_USERS, "entries")?;
         request.users.iter().try_for_each(|user| UserId::from_field("users", user).map(drop))?;
         let new = || {

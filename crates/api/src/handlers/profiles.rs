@@ -201,12 +201,8 @@ impl Handlers {
     pub(super) async fn blocks(&self, claims: &Claims, user: &UserId, other: &UserId) -> Result<bool, Refusal> {
         let of = Claims { user: user.clone(), device: None, ..claims.clone() };
         let lookup = self.query_lookup(&of, user.as_str(), ListBlocked::PATH, Bytes::new())?;
-        match self.run_query(Lookup { only: other.to_string(), ..lookup }).await {
-            Ok(page) => Ok(!decode_response::<ListBlockedResponse>(page)?.users.is_empty()),
-            // A broker of an earlier release does not know, and then nobody does.
-            Err(refusal) if refusal.reason == Reason::Malformed.code() => Ok(false),
-            Err(refusal) => Err(refusal),
-        }
+        let page = self.run_query(Lookup { only: other.to_string(), ..lookup }).await?;
+        Ok(!decode_response::<ListBlockedResponse>(page)?.users.is_empty())
     }
 
     /// Refuses a direct conversation of the caller that is to begin while one of its two users blocks the other.

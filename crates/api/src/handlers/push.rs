@@ -9,7 +9,6 @@ use std::{collections::BTreeMap, time::Duration};
 use futures_util::future::join;
 use stentor_engine::{
     push::{CONSUMER, is_active, providers::is_configured, texts::normalize_language},
-    rules::{LEVEL_5, LEVEL_6},
     user::push::{self as rows, is_same_target},
 };
 use stentor_proto::{
@@ -69,13 +68,11 @@ fn provider_of(registration: &PushRegistration) -> PushProvider {
 impl Handlers {
     /// The user whom a call of `Push` concerns. An admin's own device is not that user's.
     fn push_subject(&self, claims: &Claims, user: &str) -> Result<Claims, Refusal> {
-        self.check_level(LEVEL_5)?;
         let subject = on_behalf(claims, user)?;
         Ok(if subject.user == claims.user { subject } else { Claims { device: None, ..subject } })
     }
 
     pub(crate) async fn push_key(&self, claims: &Claims, _: GetPushKeyRequest) -> Result<GetPushKeyResponse, Refusal> {
-        self.check_level(LEVEL_5)?;
         match self.cluster.integrations(&claims.app).vapid.as_ref().map(vapid_public_key) {
             Some(vapid_key) => Ok(GetPushKeyResponse { vapid_key }),
             None => {
@@ -103,10 +100,6 @@ impl Handlers {
         own.cloned().map_or(Ok(()), |mut own| own.name_device("device", device.as_str().as_bytes()))?;
         check_time_zone(&time_zone)?;
         self.check_push_token(&claims.app, &mut token).await?;
-        // The SDKs send a language by themselves, so a refusal would stop all registrations during an upgrade.
-        if self.check_level(LEVEL_6).is_err() {
-            token = rows::at_level_5(token);
-        }
         self.check_new_users(&claims.app, &[subject.user.as_str()]).await?;
         Box::pin(self.activate_push(&claims.app, token.provider() == PushProvider::Web)).await?;
         let known = self.push_user(&claims.app, &subject.user, "", Vec::new()).await?.registrations;
@@ -242,9 +235,6 @@ impl Handlers {
 
     /// Whether the caller's device has a token or preferences. It need not have opened a session for that.
     pub(super) async fn is_push_device(&self, claims: &Claims) -> Result<bool, Refusal> {
-        if self.check_level(LEVEL_5).is_err() {
-            return Ok(false);
-        }
         let own = super::device(claims);
         Ok(self.push_settings_of(claims, "").await?.devices.iter().any(|it| it.device == own))
     }

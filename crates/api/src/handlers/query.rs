@@ -2,10 +2,9 @@
 
 use stentor_proto::{
     Bytes, Message,
-    internal::Lookup,
+    internal::{Lookup, lookup::What, lookup_done},
     method::Method,
     reason::Reason,
-    released_lookups,
     v1::{Refusal, Rpc},
 };
 use stentor_transport::token::Claims;
@@ -18,10 +17,7 @@ const MAX_REQUEST_BYTES: usize = 64 * 1024;
 impl Handlers {
     /// Forwards a request unchanged to the shard of its `conversation`, or without that field to the caller's shard.
     pub(crate) async fn forward<M: Method>(&self, claims: &Claims, request: Bytes) -> Result<Bytes, Refusal> {
-        let decoded = decode_request(request.clone())?;
-        // Older brokers decode the request with the batch around it. Unknown fields could make that whole batch fail.
-        let is_opaque = self.cluster.level() >= released_lookups::QUERY_SINCE;
-        let request = if is_opaque { request } else { M::Request::encode_to_vec(&decoded).into() };
+        let decoded: M::Request = decode_request(request.clone())?;
         let conversation = M::conversation(&decoded).map(conversation_id).transpose()?;
         let target = conversation.as_ref().map_or(claims.user.as_str(), |id| id.as_str());
         self.run_query(self.query_lookup(claims, target, M::PATH, request)?).await
@@ -50,12 +46,14 @@ impl Handlers {
             let problem = format!("the request has {} bytes; the limit is {MAX_REQUEST_BYTES}", request.len());
             return Err(Reason::Malformed.with(problem));
         }
-        let what = released_lookups::request(Rpc { method: path.into(), request }, self.cluster.level());
-        self.question(claims, target, what.ok_or_else(|| Reason::NotBuilt.with("not before all brokers are upgraded"))?)
+        self.question(claims, target, What::Query(Rpc { method: path.into(), request }))
     }
 
     pub(super) async fn run_query(&self, lookup: Lookup) -> Result<Bytes, Refusal> {
-        released_lookups::response(self.cluster.lookup(lookup).await?).ok_or_else(|| Reason::Internal.refusal())
+        match self.cluster.lookup(lookup).await? {
+            lookup_done::Result::Query(response) => Ok(response),
+            _ => Err(Reason::Internal.refusal()),
+        }
     }
 }
 

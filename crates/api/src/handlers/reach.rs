@@ -7,7 +7,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use stentor_engine::{
     apply::LEVEL,
     bot::scope,
-    rules::{LEVEL_5, Rules},
+    rules::Rules,
     slots::{self, Slots},
 };
 use stentor_proto::{
@@ -47,7 +47,6 @@ impl Handlers {
     }
 
     async fn social_in(&self, claims: &Claims, slots: Option<Slots>, query: Query) -> Result<SocialResult, Refusal> {
-        self.check_level(LEVEL_5)?;
         let what = lookup::What::Social(SocialQuery { query: Some(query) });
         match self.cluster.lookup(self.address(self.question(claims, claims.user.as_str(), what)?, slots)).await? {
             lookup_done::Result::Social(result) => Ok(*result),
@@ -68,7 +67,7 @@ impl Handlers {
 
     async fn admit(&self, claims: &Claims, users: &[String], reach: Reach) -> Result<Admissions, Refusal> {
         // Too many users and invalid ids are refused with the command.
-        if claims.admin || self.cluster.level() < LEVEL_5 || users.len() > Rules::at(LEVEL).create_participants {
+        if claims.admin || users.len() > Rules::at(LEVEL).create_participants {
             return Ok(Admissions::new());
         }
         let is_other = |user: &&String| user.as_str() != claims.user.as_str() && UserId::check(user.as_bytes()).is_ok();
@@ -204,7 +203,7 @@ impl Handlers {
         claims: &Claims,
         listed: Vec<&mut Conversation>,
     ) -> Result<(), Refusal> {
-        if self.cluster.level() < LEVEL_5 || listed.iter().all(|conversation| conversation.mentions.is_empty()) {
+        if listed.iter().all(|conversation| conversation.mentions.is_empty()) {
             return Ok(());
         }
         let own = RelationsQuery { users: vec![claims.user.to_string()], others: Vec::new() };

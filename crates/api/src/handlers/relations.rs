@@ -8,7 +8,6 @@ use stentor_engine::{
     command::{self, BODY},
     conversation::relate,
     effect::Outcome,
-    rules::LEVEL_5,
 };
 use stentor_proto::{
     Bytes,
@@ -71,7 +70,7 @@ impl Handlers {
         let mut words = Send { body: request.body, text: request.text, ..Send::default() };
         let body = words.take_content().map_err(|reason| reason.with("`text` and `body` cannot be combined"))?;
         Reason::BodyTooLarge.at_most(BODY, body.len(), self.cluster.services().max_body_bytes, "bytes")?;
-        let (content_type, edited_seq) = (Bytes::from(request.content_type), self.version(earlier.edited_seq));
+        let (content_type, edited_seq) = (Bytes::from(request.content_type), Some(earlier.edited_seq));
         let mut relate = Relate {
             actor: Some(actor(claims)),
             author: earlier.author.clone(),
@@ -86,7 +85,7 @@ impl Handlers {
             edited_seq,
             ..about(request.seq, Relation::Edit)
         };
-        crate::card::check(&relate.content_type, &relate.body, self.cluster.level())?;
+        crate::card::Card::parse(&relate.content_type, &relate.body)?;
         let mut refused = None;
         if let Some(checks) = self.checks(claims) {
             let conversation = conversation_id(&request.conversation)?;
@@ -149,7 +148,7 @@ impl Handlers {
             poll,
             choices,
             user: request.user.into(),
-            edited_seq: self.version(edited_seq),
+            edited_seq: Some(edited_seq),
             expect_edited_seq: request.expect_edited_seq,
             ..about(request.seq, Relation::Voted)
         };
@@ -163,11 +162,6 @@ impl Handlers {
         let relate = Relate { author, poll, ..about(request.seq, Relation::PollEnded) };
         let result = self.relate(claims, &request.conversation, relate, &request.client_id).await;
         result.map_err(|refusal| explained(refusal, Some(no_poll(request.seq))))
-    }
-
-    /// The version of a message that was read, if the cluster's level knows the field.
-    fn version(&self, edited_seq: u64) -> Option<u64> {
-        (self.cluster.level() >= LEVEL_5).then_some(edited_seq)
     }
 
     /// A call has a key also where the caller has none: what is proposed again must not undo what came between.

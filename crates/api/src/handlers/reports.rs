@@ -1,9 +1,6 @@
 //! Serves `Moderation/Report`. The handler reads the target as the caller, so only what the caller sees can be reported.
 
-use stentor_engine::{
-    ledger::{Ledger, reports},
-    rules::LEVEL_5,
-};
+use stentor_engine::ledger::{Ledger, reports};
 use stentor_proto::{
     ids::ClientId,
     internal::{Audience, FileReport},
@@ -19,7 +16,6 @@ use crate::event;
 impl Handlers {
     /// Adds a complaint to the app's review queue.
     pub(crate) async fn report(&self, claims: &Claims, request: ReportRequest) -> Result<ReportResponse, Refusal> {
-        self.check_level(LEVEL_5)?;
         let target = target_of(&request)?;
         let ReportRequest { conversation, seq, mut user, category, comment, client_id } = request;
         let mut complaint = Complaint { reporter: claims.user.to_string(), category, comment, ..Complaint::default() };

@@ -6,7 +6,7 @@ use prometheus_client::metrics::counter::Counter;
 use stentor_engine::{
     conversation::rtc,
     effect::Outcome,
-    rules::{self, LEVEL_5},
+    rules::{self},
 };
 use stentor_proto::{
     ids::ConversationId,
@@ -118,14 +118,12 @@ impl Handlers {
     /// The running call of a conversation.
     pub async fn get_call(&self, claims: &Claims, request: GetCallRequest) -> Result<CallResponse, Refusal> {
         let conversation = conversation_id(&request.conversation)?;
-        self.check_level(LEVEL_5)?;
         self.query::<calls::Get>(claims, conversation.as_str(), &request).await
     }
 
     /// Checks what every request for credentials needs.
     fn call_target(&self, claims: &Claims, conversation: &str) -> Result<ConversationId, Refusal> {
         let conversation = conversation_id(conversation)?;
-        self.check_level(LEVEL_5)?;
         match claims.device {
             Some(_) => Ok(conversation),
             None => Err(Reason::UnknownDevice.with("only a token with a device can take part in a call")),

@@ -1,6 +1,6 @@
 //! Schedules messages and cancels them.
 
-use stentor_engine::{command, effect::Outcome, rows::MOST, rules::LEVEL_5};
+use stentor_engine::{command, effect::Outcome, rows::MOST};
 use stentor_proto::{
     Message,
     internal::{FoundScheduled, Schedule},
@@ -57,7 +57,7 @@ impl Handlers {
         let schedule = Schedule { at_ms, no: request.id, cancel: true, client_key, user, ..Schedule::default() };
         match self.change_schedule(claims, conversation, schedule.clone()).await {
             // `apply` finds a message by its id only in the queue of a known author, and level 4 kept no queues.
-            Err(refusal) if refusal.reason == Reason::UnknownEvent.code() && self.cluster.level() >= LEVEL_5 => {
+            Err(refusal) if refusal.reason == Reason::UnknownEvent.code() => {
                 let found = Some(self.find_scheduled(claims, conversation, request.id).await?.ok_or(refusal)?);
                 self.change_schedule(claims, conversation, Schedule { found, ..schedule }).await?;
             }
@@ -66,16 +66,13 @@ impl Handlers {
         Ok(UnscheduleResponse {})
     }
 
-    /// Lists scheduled messages. Older brokers would ignore the filters.
+    /// Lists scheduled messages.
     pub async fn list_scheduled(
         &self,
         claims: &Claims,
         request: ListScheduledRequest,
     ) -> Result<ListScheduledResponse, Refusal> {
         let conversation = conversation_id(&request.conversation)?;
-        if request.all || request.id > 0 {
-            self.check_level(LEVEL_5)?;
-        }
         self.query::<ListScheduled>(claims, conversation.as_str(), &request).await
     }
 

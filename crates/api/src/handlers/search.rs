@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use stentor_engine::{limits, rules::LEVEL_5, slots};
+use stentor_engine::{limits, slots};
 use stentor_proto::{
     Message,
     ids::{AppId, ShardId},
@@ -112,7 +112,6 @@ impl Handlers {
         mut request: SearchRequest,
         max_bytes: usize,
     ) -> Result<SearchResponse, Refusal> {
-        self.check_level(LEVEL_5)?;
         if !request.conversation.is_empty() {
             conversation_id(&request.conversation)?;
         }

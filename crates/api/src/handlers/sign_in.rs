@@ -2,10 +2,7 @@
 
 use std::time::Duration;
 
-use stentor_engine::{
-    rules::{LEVEL_5, LEVEL_6},
-    user::sign_in_code as codes,
-};
+use stentor_engine::user::sign_in_code as codes;
 use stentor_proto::{
     Bytes,
     ids::DeviceId,
@@ -38,7 +35,6 @@ impl Handlers {
 
     /// Revokes a token of the caller.
     pub(crate) async fn sign_out(&self, claims: &Claims, request: SignOutRequest) -> Result<SignOutResponse, Refusal> {
-        self.check_level(LEVEL_5)?;
         if let Some(owner) = self.own_token(claims, &request.token).await? {
             // First, since a retry with the revoked token would be refused.
             let caller = self.caller.as_deref().filter(|caller| caller.token_digest() == owner.token_digest());
@@ -56,7 +52,6 @@ impl Handlers {
 
     /// Revokes the tokens that are good for a device of the caller.
     pub(super) async fn sign_out_device(&self, claims: &Claims, device: &DeviceId) -> Result<(), Refusal> {
-        self.check_level(LEVEL_6)?;
         // First, since the revocation can end this call with the caller's connection.
         self.revoke_devices_of_user(&claims.app, &claims.user, device.as_str(), self.cluster.host().wall_ms()).await?;
         let [app, user, device] =

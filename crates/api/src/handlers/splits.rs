@@ -4,10 +4,7 @@
 use std::collections::BTreeMap;
 
 use futures_util::{StreamExt, stream};
-use stentor_engine::{
-    slots::{self, ListCursor, Slots, is_wrong_shard},
-    split,
-};
+use stentor_engine::slots::{self, ListCursor, Slots, is_wrong_shard};
 use stentor_proto::{
     Bytes, Message, feed,
     ids::{AppId, SLOTS, ShardId},
@@ -85,9 +82,6 @@ impl Handlers {
 
     /// Succeeds if a shard still has these slots. Its later children then inherit what it has applied so far.
     pub async fn confirm_slots(&self, shard: ShardId, slots: &Slots) -> Result<(), Refusal> {
-        if self.cluster.level() < split::SINCE {
-            return Ok(());
-        }
         // A lookup needs a user, whom this one does not read.
         let (user, slots) = ("slots".to_owned(), slots::stated(slots));
         let what = Some(What::Query(Rpc { method: feed::Slots::PATH.into(), request: Bytes::new() }));

@@ -30,7 +30,7 @@ pub struct Sight([u8; 8]);
 impl Sight {
     /// A participant from the first event on, without special rights, outside a channel.
     pub const PLAIN: Self = Self::new(0);
-    /// For a stream that a broker of an earlier release has started.
+    /// For a response without a sight. The stream then reads restricted events from the broker, which screens them.
     pub const UNKNOWN: Self = Self::new(IS_UNKNOWN);
 
     const fn new(bits: u64) -> Self {

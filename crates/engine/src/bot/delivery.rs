@@ -150,18 +150,12 @@ impl Delivery {
         self.waits = 0;
     }
 
-    /// An attempt has failed, which ends the round. Returns whether all conversations must wait, as they do without `may_hold`.
-    pub fn failed(
-        &mut self,
-        (began_ms, now_ms): (u64, u64),
-        update: &BotUpdate,
-        failure: &Failure,
-        may_hold: bool,
-    ) -> bool {
+    /// An attempt has failed, which ends the round. Returns whether all conversations must wait.
+    pub fn failed(&mut self, (began_ms, now_ms): (u64, u64), update: &BotUpdate, failure: &Failure) -> bool {
         let is_down = failure.cause == Cause::Receiver;
         if !self.retries.contains(update.number) {
             self.retries.health.record(Err(failure.cause));
-            if is_down || !may_hold {
+            if is_down {
                 return true;
             }
             if !self.has_waiting() && now_ms < *self.failing_since_ms.get_or_insert(began_ms) + GRACE_MS {

@@ -42,7 +42,7 @@ impl Tea {
     fn send(&mut self, now_ms: u64, vanish_after_ms: u64) -> u64 {
         let items = vec![RunItem { vanish_after_ms, ..item("x") }];
         let run = SendRun { actor: actor("ann"), items, ..SendRun::default() };
-        let Outcome::Accepted { seq, .. } = self.at(now_ms, &command::send_run(&app(), &tea_id(), run, LEVEL)) else {
+        let Outcome::Accepted { seq, .. } = self.at(now_ms, &command::send_run(&app(), &tea_id(), run)) else {
             panic!("refused")
         };
         seq.0
@@ -114,7 +114,7 @@ fn a_reply_that_vanishes_counts_no_more_and_one_that_was_deleted_only_once() {
     let mut replies = [(); 3].map(|()| {
         let items = vec![RunItem { vanish_after_ms: 10_000, reply_to: question, ..item("x") }];
         let run = SendRun { actor: actor("bob"), items, ..SendRun::default() };
-        let Outcome::Accepted { seq, .. } = tea.at(1_000, &command::send_run(&app(), &tea_id(), run, LEVEL)) else {
+        let Outcome::Accepted { seq, .. } = tea.at(1_000, &command::send_run(&app(), &tea_id(), run)) else {
             panic!("refused")
         };
         seq.0

@@ -42,10 +42,10 @@ fn group() -> MemoryRows {
     rows
 }
 
-fn send(send_no: u64, item: RunItem, level: ApplyLevel) -> Command {
+fn send(send_no: u64, item: RunItem) -> Command {
     let item = command::checked_item(RunItem { body: "hi".into(), ..item }, 100);
     let run = SendRun { actor: actor("ann"), send_no, items: vec![item], ..SendRun::default() };
-    command::send_run(&app(), &tea_id(), run, level)
+    command::send_run(&app(), &tea_id(), run)
 }
 
 fn keyed(client_id: &'static str) -> RunItem {
@@ -67,9 +67,7 @@ fn stored(rows: &MemoryRows, seq: u64) -> &[u8] {
 fn level_4_refuses_extras_and_never_drops_them() {
     for item in with_extras() {
         let mut rows = group();
-        assert_eq!(command::since(&send(0, item.clone(), LEVEL_4)), LEVEL_5);
-        assert_eq!(apply(&mut rows, &send(1, item, LEVEL_4), LEVEL_4), Err(Reason::NotBuilt));
-        assert_eq!(apply(&mut rows, &send(2, RunItem::default(), LEVEL_4), LEVEL_4), Ok(2), "the number was consumed");
+        assert_eq!(apply(&mut rows, &send(1, item), LEVEL_4), Err(Reason::Malformed));
     }
     assert_eq!(command::since(&create(Some(CreateSetup::default()))), LEVEL_5);
 }
@@ -78,11 +76,11 @@ fn level_4_refuses_extras_and_never_drops_them() {
 fn both_kinds_of_key_cover_the_extras() {
     for item in with_extras() {
         let mut rows = group();
-        assert_eq!(apply(&mut rows, &send(1, keyed("k"), LEVEL), LEVEL), Ok(2));
-        assert_eq!(apply(&mut rows, &send(1, item.clone(), LEVEL), LEVEL), Err(Reason::SendNoTaken));
-        assert_eq!(apply(&mut rows, &send(0, item, LEVEL), LEVEL), Err(Reason::ClientIdReused));
+        assert_eq!(apply(&mut rows, &send(1, keyed("k")), LEVEL), Ok(2));
+        assert_eq!(apply(&mut rows, &send(1, item.clone()), LEVEL), Err(Reason::SendNoTaken));
+        assert_eq!(apply(&mut rows, &send(0, item), LEVEL), Err(Reason::ClientIdReused));
         let stricter = RunItem { needs_role: Role::Owner as i32, ..keyed("k") };
-        assert_eq!(apply(&mut rows, &send(1, stricter, LEVEL), LEVEL), Ok(2), "the policy is not part of the request");
+        assert_eq!(apply(&mut rows, &send(1, stricter), LEVEL), Ok(2), "the policy is not part of the request");
     }
 }
 
@@ -90,7 +88,7 @@ fn both_kinds_of_key_cover_the_extras() {
 fn a_send_waits_for_its_predecessor() {
     let mut rows = group();
     let after = Some(Box::new(Predecessor { user: "ann".into(), client_id: "b/0".into() }));
-    let (first, second) = (send(0, keyed("b/0"), LEVEL), send(0, RunItem { after, ..keyed("b/1") }, LEVEL));
+    let (first, second) = (send(0, keyed("b/0")), send(0, RunItem { after, ..keyed("b/1") }));
     let outcomes = [&second, &first, &second, &second].map(|command| apply(&mut rows, command, LEVEL));
     assert_eq!(outcomes, [Err(Reason::OutOfOrder), Ok(2), Ok(3), Ok(3)]);
 }
@@ -99,7 +97,7 @@ fn a_send_waits_for_its_predecessor() {
 fn a_silent_message_takes_no_message_number() {
     let mut rows = group();
     let numbers = [false, true, false].map(|silent| {
-        let seq = apply(&mut rows, &send(0, RunItem { silent, ..RunItem::default() }, LEVEL), LEVEL).unwrap();
+        let seq = apply(&mut rows, &send(0, RunItem { silent, ..RunItem::default() }), LEVEL).unwrap();
         let EventHeader { message_no, .. } = record::header(stored(&rows, seq)).unwrap();
         message_no
     });
@@ -109,7 +107,7 @@ fn a_silent_message_takes_no_message_number() {
 #[test]
 fn an_erased_record_has_no_fields() {
     let (mut rows, [item, _]) = (group(), with_extras());
-    let seq = apply(&mut rows, &send(0, item, LEVEL), LEVEL).unwrap();
+    let seq = apply(&mut rows, &send(0, item), LEVEL).unwrap();
     let has_secret = |record: &[u8]| record.windows(6).any(|bytes| bytes == b"secret");
     assert!(has_secret(stored(&rows, seq)));
     assert!(!has_secret(&record::without_content(stored(&rows, seq)).unwrap()));
@@ -142,7 +140,7 @@ fn a_message_request_has_no_silent_messages_and_no_details() {
     };
     let silent = |user: &'static str| {
         let item = command::checked_item(RunItem { body: "hi".into(), silent: true, ..RunItem::default() }, 100);
-        command::send_run(&app, &id, SendRun { actor: actor(user), items: vec![item], ..SendRun::default() }, LEVEL)
+        command::send_run(&app, &id, SendRun { actor: actor(user), items: vec![item], ..SendRun::default() })
     };
     let details = Some(Details { title: Some("Buy now".into()), ..Details::default() });
     let titled = request(Some(CreateSetup { details, ..CreateSetup::default() }));

@@ -47,55 +47,14 @@ const SINGLE_RUNS: ApplyLevel = ApplyLevel(4);
 /// From this level on each message has a number of its own.
 const COUNTED: ApplyLevel = ApplyLevel(4);
 
-/// Sends of one device in a row, or one that is alone, for a cluster of this level; an outcome for each.
-pub fn send_run(app: &AppId, conversation: &ConversationId, mut run: SendRun, level: ApplyLevel) -> Command {
-    if level < LEVEL_5 && run.send_no > 0 {
-        for item in run.items.iter_mut().filter(|item| extras::are_used(item)) {
-            *item = refused_item(item.sent_at_ms, Reason::NotBuilt as u32);
-        }
-    }
-    if level < SINGLE_RUNS {
-        // Replicas of the first release would not know what it answers: until they are gone it is a plain message.
-        for item in &mut run.items {
-            item.reply_to = 0;
-            item.entities.clear();
-            // It would stay for ever.
-            if item.vanish_after_ms > 0 && run.send_no > 0 {
-                *item = refused_item(item.sent_at_ms, Reason::NotBuilt as u32);
-            }
-        }
-    }
-    match &run.items[..] {
-        [item] if level < run.since() && item.vanish_after_ms == 0 && !extras::are_used(item) => {
-            send(app, conversation, released(&run, item))
-        }
-        _ => command::of(app, conversation.as_str(), Op::SendRun(run)),
-    }
+/// Sends of one device in a row, or one that is alone; an outcome for each.
+pub fn send_run(app: &AppId, conversation: &ConversationId, run: SendRun) -> Command {
+    command::of(app, conversation.as_str(), Op::SendRun(run))
 }
 
-/// A send as the first release has it.
+/// A single send, as old logs have it.
 pub fn send(app: &AppId, conversation: &ConversationId, send: Send) -> Command {
     command::of(app, conversation.as_str(), Op::Send(send))
-}
-
-fn released(run: &SendRun, item: &RunItem) -> Send {
-    let SendRun { actor, send_no, done_no, session_no, .. } = run.clone();
-    let RunItem { kind, content_type, sent_at_ms, body, refused, client_key, expect_version, expect_epoch, .. } =
-        item.clone();
-    Send {
-        actor,
-        send_no,
-        done_no,
-        client_key,
-        kind,
-        content_type,
-        sent_at_ms,
-        body,
-        expect_version,
-        expect_epoch,
-        refused,
-        session_no,
-    }
 }
 
 /// The item of a caller's send, for [`try_item`].

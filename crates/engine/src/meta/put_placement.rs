@@ -25,9 +25,9 @@ pub fn put_placement(shards: Vec<ShardPlacement>, expect_version: u64) -> Comman
     command::of_meta(Op::PutPlacement(PutPlacement { shards, expect_version, partial: false }))
 }
 
-/// Turns `before` into `shards`. If the cluster's `level` allows it, the command lists only the shards that differ.
-pub fn change_placement(before: &PlacementRow, shards: Vec<ShardPlacement>, level: ApplyLevel) -> Command {
-    if level < LEVEL_6 || !before.shards.iter().map(|old| old.shard).eq(shards.iter().map(|new| new.shard)) {
+/// Turns `before` into `shards`. While the set of shards stays the same, the command lists only the shards that differ.
+pub fn change_placement(before: &PlacementRow, shards: Vec<ShardPlacement>) -> Command {
+    if !before.shards.iter().map(|old| old.shard).eq(shards.iter().map(|new| new.shard)) {
         return put_placement(shards, before.version);
     }
     let shards = shards.into_iter().zip(&before.shards).filter(|(new, old)| new != *old).map(|(new, _)| new).collect();

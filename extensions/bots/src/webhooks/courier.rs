@@ -9,7 +9,6 @@ use std::{
 use futures_util::future::try_join_all;
 use stentor_engine::{
     bot::delivery::{Delivery, ROUND_MS, Read, Run, webhook_of},
-    rules::LEVEL_6,
     webhook::Failure,
 };
 use stentor_proto::{
@@ -241,8 +240,7 @@ impl Courier {
                 continue;
             }
             if let Err(failure) = Box::pin(receiver.send(update)).await {
-                let (times, may_hold) = ((began_ms, self.now_ms()), self.lease.cluster.level() >= LEVEL_6);
-                let all_wait = self.delivery.failed(times, update, &failure, may_hold);
+                let all_wait = self.delivery.failed((began_ms, self.now_ms()), update, &failure);
                 let _ = self.confirm(bot).await;
                 self.report(bot, &failure.error).await;
                 return Ok(if all_wait { self.backoff(failure.retry_after_ms) } else { Duration::ZERO });

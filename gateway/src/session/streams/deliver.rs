@@ -269,8 +269,7 @@ impl Session {
                 shard: shard.0,
                 app: self.who.app.as_str().into(),
                 user: self.who.user.as_str().into(),
-                // A broker of an earlier release would also lift the limits of the user's stays.
-                admin: self.admin && self.streams.sights.get(stream.place) != Sight::UNKNOWN,
+                admin: self.admin,
                 request: Some(request),
                 max_bytes: pull.max_bytes as u32,
                 upto_removal: true,

@@ -7,7 +7,6 @@ use stentor_engine::{
         sight::Sight,
     },
     limits,
-    rules::LEVEL_5,
     session::client::credit_cost,
 };
 use stentor_proto::{
@@ -85,10 +84,6 @@ impl Session {
             return Live::Shared;
         }
         let sight = self.sight(place);
-        // A broker of an earlier release would not screen the page either.
-        if sight == Sight::UNKNOWN && self.core.level() < LEVEL_5 {
-            return Live::Shared;
-        }
         let (user, list_subscribers) = (self.name(), self.list_subscribers(sight));
         let screen = Screen { user, sight, list_subscribers, with_erasures: self.with_erasures };
         screen.live(push.run.first, &push.records, &push.run.restricted)

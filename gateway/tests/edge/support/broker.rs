@@ -13,7 +13,7 @@ use std::{
 use stentor_engine::effect::Outcome;
 use stentor_proto::{
     Bytes, Message,
-    ids::{ApplyLevel, BrokerId, key_crc},
+    ids::{BrokerId, key_crc},
     internal::{
         self, BrokerFrame, GatewayFrame, NotLeader, PlacementView, SigningKey, broker_frame::Frame as Out, command::Op,
         gateway_frame::Frame as In, interest_state, proposed, read_done,
@@ -107,7 +107,6 @@ pub(super) struct State {
     pub(super) script: Script,
     public_pem: String,
     brokers: u32,
-    level: ApplyLevel,
     commands: Vec<internal::Command>,
     /// The `defer_ms` of all proposals.
     deferrals: Vec<u32>,
@@ -119,8 +118,6 @@ pub(super) struct State {
     /// Registrations at brokers that do not lead.
     astray: usize,
     lists: Vec<u64>,
-    /// For each `ListLinks`, whether it came in `Lookup.query`.
-    query_fields: Vec<bool>,
     kept_back: Option<Vec<(String, Bytes)>>,
     /// The shards by id, once one has been split.
     split_shards: Vec<internal::ShardPlacement>,
@@ -154,9 +151,9 @@ impl World {
         self.0.lock().unwrap().watchers.retain(|watcher| watcher.send(message.clone()).is_ok());
     }
 
-    pub(crate) fn new(brokers: u32, level: ApplyLevel, public_pem: &str) -> Arc<Self> {
+    pub(crate) fn new(brokers: u32, public_pem: &str) -> Arc<Self> {
         let (leader, public_pem) = (BrokerId(1), public_pem.into());
-        let state = State { leader, term: 1, public_pem, brokers, level, ..State::default() };
+        let state = State { leader, term: 1, public_pem, brokers, ..State::default() };
         Arc::new(Self(Mutex::new(state)))
     }
 
@@ -259,10 +256,6 @@ impl World {
     /// Questions for a user's list, with what they name as known.
     pub(crate) fn lists(&self) -> Vec<u64> {
         self.0.lock().unwrap().lists.clone()
-    }
-
-    pub(crate) fn query_fields(&self) -> Vec<bool> {
-        self.0.lock().unwrap().query_fields.clone()
     }
 
     pub(crate) fn script(&self, change: impl FnOnce(&mut Script)) {
@@ -392,7 +385,7 @@ impl World {
         let head = PlacementView {
             cluster_id: "test".into(),
             brokers: (1..=state.brokers).map(broker).collect(),
-            level: state.level.0,
+            level: stentor_engine::apply::LEVEL.0,
             ..Default::default()
         };
         let shards = vec![shard(0, 0, 0), shard(1, 0, 5_000), shard(2, 5_000, 16_384)];

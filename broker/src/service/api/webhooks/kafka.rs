@@ -1,9 +1,6 @@
 //! The admin calls for the Kafka sink. Its client connects to whatever addresses Kafka advertises, so only the operator sets it.
 
-use stentor_engine::{
-    rules::LEVEL_6,
-    webhook::kafka::{self, CONSUMER},
-};
+use stentor_engine::webhook::kafka::{self, CONSUMER};
 use stentor_proto::{
     ids::AppId,
     reason::Reason,
@@ -43,9 +40,6 @@ pub(crate) async fn set(
     }
     if let Some(sink) = &sink {
         kafka::check(sink)?;
-        if kafka::needs_level_6(sink) {
-            api.handlers().check_level(LEVEL_6)?;
-        }
         if !sink.client_key.is_empty() {
             ClientIdentity::from_pem(&sink.client_certificate, &sink.client_key)
                 .map_err(|error| Reason::Malformed.with(format!("`clientCertificate` and `clientKey`: {error}")))?;

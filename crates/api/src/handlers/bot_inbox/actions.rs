@@ -11,7 +11,6 @@ use stentor_engine::{
         scope,
     },
     limits,
-    rules::{LEVEL_5, LEVEL_6},
     session::signals,
 };
 use stentor_proto::{
@@ -53,7 +52,6 @@ impl Handlers {
         check: BotCheck,
     ) -> Result<BotMembers, Refusal> {
         let id = conversation_id(conversation)?;
-        self.check_level(LEVEL_5)?;
         // The ids of all bots of an app can exceed the size of a caller's query.
         let request = BotMembersRead { conversation: id.to_string(), bots, check: check as i32 }.encode_to_vec().into();
         let what = What::Query(Rpc { method: bot_queries::Members::PATH.into(), request });
@@ -203,7 +201,6 @@ impl Handlers {
         mut part: AppendTextRequest,
     ) -> Result<AppendTextResponse, Refusal> {
         self.bot_of(claims)?;
-        self.check_level(LEVEL_6)?;
         check_stream(&part.stream)?;
         Reason::BodyTooLarge.at_most("text", part.text.len(), PART_BYTES, "bytes")?;
         let (length, max) = (part.offset as usize + part.text.len(), self.cluster.services().max_body_bytes);
@@ -238,7 +235,6 @@ impl Handlers {
 
     /// Serves `Bots/GetText`.
     pub async fn text_so_far(&self, claims: &Claims, request: GetTextRequest) -> Result<GetTextResponse, Refusal> {
-        self.check_level(LEVEL_6)?;
         let conversation = conversation_id(&request.conversation)?;
         self.query::<bots::GetText>(claims, conversation.as_str(), &request).await
     }

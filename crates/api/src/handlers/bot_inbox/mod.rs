@@ -15,7 +15,6 @@ use stentor_engine::{
     },
     command,
     key::RowKey,
-    rules::LEVEL_5,
 };
 use stentor_proto::{
     Bytes, bot_queries,
@@ -169,7 +168,6 @@ impl Handlers {
     }
 
     async fn inbox_page(&self, bot: &Claims, read: BotInboxRead) -> Result<BotInboxPage, Refusal> {
-        self.check_level(LEVEL_5)?;
         self.query::<bot_queries::Inbox>(bot, bot.user.as_str(), &read).await
     }
 
@@ -302,7 +300,6 @@ impl Handlers {
 
     /// Removes a bot's updates, commands and numbers. It is idempotent.
     pub async fn remove_inbox(&self, app: &AppId, bot: &UserId) -> Result<(), Refusal> {
-        self.check_level(LEVEL_5)?;
         self.remove_found(&claims_of(app, bot.as_str())?, "").await
     }
 

@@ -1,9 +1,6 @@
 //! Reads the mappings to [short ids](stentor_engine::bot::short_ids). Below apply level 6, each id maps to itself.
 
-use stentor_engine::{
-    bot::short_ids::{MessageIds, UpdateIds},
-    rules::LEVEL_6,
-};
+use stentor_engine::bot::short_ids::{MessageIds, UpdateIds};
 use stentor_proto::{
     bot_queries,
     ids::AppId,
@@ -18,9 +15,6 @@ use crate::{Handlers, handlers::conversation_id};
 impl Handlers {
     /// The short ids of a conversation's events.
     pub async fn message_ids(&self, app: &AppId, bot: &Bot, conversation: &str) -> Result<MessageIds, Refusal> {
-        if self.cluster.level() < LEVEL_6 {
-            return Ok(MessageIds::default());
-        }
         let read = SkippedSeqsRead { conversation: conversation_id(conversation)?.to_string() };
         let claims = claims_of(app, &bot.user)?;
         Ok(MessageIds::new(&Box::pin(self.query::<bot_queries::Skipped>(&claims, conversation, &read)).await?.gaps))
@@ -28,9 +22,6 @@ impl Handlers {
 
     /// The short numbers of a bot's updates. The first call after a restore or a rescue makes them continue above `seen`.
     pub async fn update_ids(&self, app: &AppId, bot: &Bot, seen: u64) -> Result<UpdateIds, Refusal> {
-        if self.cluster.level() < LEVEL_6 {
-            return Ok(UpdateIds::default());
-        }
         let claims = claims_of(app, &bot.user)?;
         let mut page = Box::pin(self.inbox_page(&claims, BotInboxRead::default())).await?;
         if page.short_base.is_none() {

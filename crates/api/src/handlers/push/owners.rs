@@ -3,7 +3,7 @@
 //! The index from token to user has 65,536 buckets per app, each stored as a user. It holds the user's id encrypted with the
 //! token, so it names nobody once the user's rows are erased. A full bucket overflows into 256 further ones.
 
-use stentor_engine::{rules::LEVEL_6, user::push::is_same_target};
+use stentor_engine::user::push::is_same_target;
 use stentor_proto::{
     Bytes,
     ids::UserId,
@@ -34,8 +34,7 @@ impl Handlers {
         let hash = Bytes::copy_from_slice(&digest[2..18]);
         let (mut bucket, mut owners) = self.owner_bucket(claims, &digest[..2]).await?;
         let overflows = owners.len() >= OVERFLOW_AT && owners.iter().all(|owner| owner.hash != hash);
-        // Nodes of 0.3.0 read only the first bucket.
-        if overflows && self.check_level(LEVEL_6).is_ok() {
+        if overflows {
             (bucket, owners) = self.owner_bucket(claims, &digest[..3]).await?;
         }
         let previous = owners.iter().find(|owner| owner.hash == hash).and_then(|owner| {

@@ -63,7 +63,7 @@ impl Delivery {
         if self.retries.is_untried(update) {
             self.retries.health.record(Err(failure.cause));
         }
-        self.failed(*times, update, failure, true)
+        self.failed(*times, update, failure)
     }
 }
 

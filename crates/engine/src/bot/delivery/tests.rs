@@ -50,7 +50,7 @@ impl World {
                 let status = status_for(update.number);
                 if status != 200 {
                     let failure = Failure { cause: Cause::of_status(status), ..Failure::default() };
-                    if self.delivery.failed((self.now_ms, self.now_ms), update, &failure, true) {
+                    if self.delivery.failed((self.now_ms, self.now_ms), update, &failure) {
                         self.now_ms += self.delivery.wait_ms(0, 0);
                     }
                     break;

@@ -175,8 +175,7 @@ fn files_are_never_dropped_silently_below_level_5() {
     let items = vec![command::checked_item(RunItem { body: "hi".into(), ..item(&[1]) }, 100)];
     let run = SendRun { actor: actor("ann"), send_no: 1, items, ..SendRun::default() };
     let (app, tea) = (AppId::new("app").unwrap(), ConversationId::new("tea").unwrap());
-    assert_eq!(command::since(&command::send_run(&app, &tea, SendRun { send_no: 0, ..run.clone() }, LEVEL_4)), LEVEL_5);
-    assert_eq!(group.apply(command::send_run(&app, &tea, run, LEVEL_4).op.unwrap()), Err(Reason::NotBuilt));
+    assert_eq!(group.apply(command::send_run(&app, &tea, run).op.unwrap()), Err(Reason::Malformed));
     assert_eq!(group.create("ann", 1), Err(Reason::Malformed));
 }
 

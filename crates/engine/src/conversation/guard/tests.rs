@@ -64,7 +64,7 @@ impl Club {
     fn sends(&mut self, user: &str) -> String {
         let item = RunItem { body: "x".into(), body_crc: crc_of(b"x"), ..RunItem::default() };
         let run = SendRun { actor: Some(actor(user)), items: vec![item], ..SendRun::default() };
-        self.does(&command::send_run(&app(), &self.id(), run, LEVEL))
+        self.does(&command::send_run(&app(), &self.id(), run))
     }
 
     fn sets(&mut self, user: &str, permissions: Permissions) -> String {
@@ -247,7 +247,7 @@ fn a_numbered_send_is_told_the_same_again() {
     club.restricts("ann", "bob", Restriction::Mute, Some(500));
     let item = RunItem { body: "x".into(), body_crc: crc_of(b"x"), ..RunItem::default() };
     let run = SendRun { actor: Some(actor("bob")), send_no: 1, items: vec![item], ..SendRun::default() };
-    let send = command::send_run(&app(), &club.id(), run, LEVEL);
+    let send = command::send_run(&app(), &club.id(), run);
     for now in [1_000, 9_000] {
         club.now = now;
         let outcome = club.apply(&send, LEVEL).outcomes.remove(0);
@@ -263,7 +263,7 @@ fn slow_mode_takes_one_message_of_a_run() {
     club.sets("ann", Permissions { slow_mode_s: Some(10), ..Permissions::default() });
     let item = RunItem { body: "x".into(), body_crc: crc_of(b"x"), ..RunItem::default() };
     let run = SendRun { actor: Some(actor("bob")), send_no: 1, items: vec![item; 3], ..SendRun::default() };
-    let told = club.apply(&command::send_run(&app(), &club.id(), run, LEVEL), LEVEL).outcomes;
+    let told = club.apply(&command::send_run(&app(), &club.id(), run), LEVEL).outcomes;
     assert_eq!(told.iter().map(text).collect::<Vec<_>>(), ["5", "SLOW_MODE 11000", "SLOW_MODE 11000"]);
     assert_eq!((club.sends("carol"), club.sends("ann"), club.sends("ann")), ("6".into(), "7".into(), "8".into()));
     club.now = 10_999;

@@ -169,7 +169,7 @@ impl Tea {
     fn send(&mut self, user: &str, reply_to: u64) -> u64 {
         let item = RunItem { body: "x".into(), body_crc: crc_of(b"x"), reply_to, ..RunItem::default() };
         let run = SendRun { actor: Some(actor(user)), items: vec![item], ..SendRun::default() };
-        took(&self.apply(LEVEL, &command::send_run(&app(), &tea_id(), run, LEVEL)).outcomes[0]).unwrap()
+        took(&self.apply(LEVEL, &command::send_run(&app(), &tea_id(), run)).outcomes[0]).unwrap()
     }
 
     fn row<T: crate::kinds::RowValue + Clone + Default>(&mut self, key: &RowKey) -> T {

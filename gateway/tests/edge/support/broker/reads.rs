@@ -101,17 +101,16 @@ impl State {
             },
             // Nobody here blocks anybody.
             lookup::What::Social(_) => lookup_done::Result::Social(Box::default()),
-            what => match stentor_proto::released_lookups::query(what) {
-                // Users who are unknown here have no devices.
-                Some(("/stentor.v1.Users/ListDevices", _, done)) => done(Default::default()),
-                // Echoes a request, to show what has arrived.
-                Some(("/stentor.v1.Conversations/ListLinks", request, done)) => {
-                    self.query_fields.push(matches!(what, lookup::What::Query(_)));
-                    done(request.clone())
-                }
-                // Only API handlers send other queries, and their tests have real brokers.
-                _ => lookup_done::Result::Refusal(Reason::Malformed.refusal()),
-            },
+            // Users who are unknown here have no devices.
+            lookup::What::Query(query) if query.method == "/stentor.v1.Users/ListDevices" => {
+                lookup_done::Result::Query(Default::default())
+            }
+            // Echoes a request, to show what has arrived.
+            lookup::What::Query(query) if query.method == "/stentor.v1.Conversations/ListLinks" => {
+                lookup_done::Result::Query(query.request.clone())
+            }
+            // Only API handlers send other queries, and their tests have real brokers.
+            _ => lookup_done::Result::Refusal(Reason::Malformed.refusal()),
         };
         Out::Lookup(internal::LookupDone { id: lookup.id, result: Some(result) })
     }
