@@ -1,19 +1,19 @@
 #!/usr/bin/env bash
-# Builds each release once into a cache outside the clone and upgrades a cluster of it, node by node, under load.
-# Needs the project's history.
+# Builds release 0.4.0 once into a cache outside the clone, and upgrades a cluster of it and takes it back, node by node under load.
+# The build needs the project's history.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . scripts/env.sh
 
 cache="${XDG_CACHE_HOME:-$HOME/.cache}/stentor/released"
-for release in $(ls cli/stentor/tests/released); do
-  [ ! -x "$cache/$release" ] || continue
+release=8316c18f
+if [ ! -x "$cache/$release" ]; then
   echo "Building the release $release once into $cache" >&2
   rm -rf "$cache/source" && mkdir -p "$cache/source"
   git archive "$release" | tar -xm -C "$cache/source"
-  (cd "$cache/source" && CARGO_TARGET_DIR="$cache/target" CARGO_PROFILE_DEV_OPT_LEVEL=0 CARGO_PROFILE_DEV_DEBUG=false \
-    CARGO_PROFILE_DEV_DEBUG_ASSERTIONS=false CARGO_INCREMENTAL=0 cargo build --locked -p stentor-cli)
+  (cd "$cache/source" && CARGO_TARGET_DIR="$cache/target" CARGO_PROFILE_DEV_OPT_LEVEL=0 CARGO_INCREMENTAL=0 \
+    cargo build --locked -p stentor-cli --bin stentor)
   mv "$cache/target/debug/stentor" "$cache/$release"
-done
-rm -rf "$cache/source" "$cache/target"
-STENTOR_RELEASED="$cache" exec scripts/cargo.sh test --test cli upgrade:: -- --ignored --nocapture --test-threads=1
+  rm -rf "$cache/source" "$cache/target"
+fi
+STENTOR_RELEASED="$cache/$release" exec scripts/cargo.sh test --test cli upgrade:: -- --ignored --nocapture

@@ -1,8 +1,9 @@
-//! Tests a rolling upgrade from each release under load, with real processes of both builds: no send fails, rollback
-//! works until it is finalized, and nothing is lost or duplicated. `make upgrade-test` builds the old binaries.
+//! Tests a rolling upgrade from release 0.4.0 and the way back, under load, with real processes of both builds: no send
+//! fails, and nothing is lost, duplicated or reordered. `tests/upgrade.sh` builds the released binary.
 
 use std::{
     cell::Cell,
+    fs::File,
     io::Write,
     path::PathBuf,
     process::{Command, Stdio},
@@ -17,7 +18,13 @@ use serde_json::Value;
 use stentor_client::{Client, ClientTls, ConversationId, Incoming};
 use stentor_engine::apply::LEVEL;
 
-use crate::support::{Ended, cluster_file, eventually, list, stentor, wait_until};
+use crate::support::{Ended, Process, cluster_file, eventually, kill, list, stentor, wait_until};
+
+/// The apply level of the release.
+const RELEASED_LEVEL: u32 = 6;
+const NODES: [&str; 5] = ["gateway-1", "gateway-2", "broker-1", "broker-2", "broker-3"];
+/// The gateway of a user, and that of whoever watches the user's presence.
+const CROSSINGS: [(&str, &str); 2] = [("gateway-1", "gateway-2"), ("gateway-2", "gateway-1")];
 
 /// A folder whose nodes are of either build.
 struct Mixed {
@@ -32,11 +39,10 @@ enum Build {
 }
 
 impl Mixed {
-    fn start(commit: &str) -> Self {
-        let binaries = std::env::var_os("STENTOR_RELEASED").expect("STENTOR_RELEASED names the folder of old binaries");
-        let released = PathBuf::from(binaries).join(commit);
-        let mixed = Self { folder: tempfile::tempdir().unwrap(), released };
-        mixed.run(Build::Released, &["cluster", "up", "--shards", "4"]).well();
+    fn start() -> Self {
+        let released = std::env::var_os("STENTOR_RELEASED").expect("STENTOR_RELEASED names the released binary");
+        let mixed = Self { folder: tempfile::tempdir().unwrap(), released: released.into() };
+        mixed.output(Build::Released, "cluster up --gateways 2 --shards 4");
         mixed
     }
 
@@ -68,11 +74,15 @@ impl Mixed {
         self.run(build, &line.split(' ').collect::<Vec<_>>()).well().stdout
     }
 
-    fn split_all_shards(&self) {
-        for shard in ["1", "2", "3", "4"] {
-            let is_split = || self.run(Build::This, &["admin", "split", shard]).code == 0;
-            wait_until("the shard is split", is_split);
-        }
+    /// Where a gateway takes devices, or a broker calls.
+    fn address(&self, name: &str) -> String {
+        let file = cluster_file(self.folder.path());
+        let node = list(&file["nodes"]).iter().find(|node| node["name"] == name).unwrap();
+        node["quic"].as_str().or(node["api"].as_str()).unwrap().to_owned()
+    }
+
+    fn split(&self, shard: &str) {
+        wait_until("the shard is split", || self.run(Build::This, &["admin", "split", shard]).code == 0);
     }
 
     fn verified(&self) {
@@ -82,7 +92,7 @@ impl Mixed {
 
 impl Drop for Mixed {
     fn drop(&mut self) {
-        for node in ["gateway-1", "broker-1", "broker-2", "broker-3"] {
+        for node in NODES {
             let _ = self.run(Build::This, &["cluster", "kill", node]);
         }
     }
@@ -153,7 +163,7 @@ fn bar_users(cluster: &Mixed, prefix: &str) -> Vec<String> {
                 .filter(|it| it.status.success())
                 .count()
         };
-        wait_until("all nodes accept the token", || accepted() == 4);
+        wait_until("all nodes accept the token", || accepted() == NODES.len());
         cluster.output(Build::Released, &format!("admin {}", act.replace("USER", &user).replace("TOKEN", &token)));
         wait_until("the token is refused", || accepted() == 0);
         token
@@ -167,11 +177,11 @@ struct Probe(Traffic);
 impl Probe {
     /// A call at each node.
     fn commands(cluster: &Mixed, token: &str) -> Vec<Command> {
-        let at = |node: &Value| {
-            let server = node["quic"].as_str().or(node["api"].as_str()).unwrap();
-            cluster.command(Build::Released, &["conversation", "list", "--server", server, "--token", token])
+        let at = |node| {
+            let server = cluster.address(node);
+            cluster.command(Build::Released, &["conversation", "list", "--server", &server, "--token", token])
         };
-        list(&cluster_file(cluster.folder.path())["nodes"]).iter().map(at).collect()
+        NODES.map(at).into()
     }
 
     fn start(cluster: &Mixed, tokens: Vec<String>) -> Self {
@@ -211,9 +221,8 @@ struct Reader {
 impl Reader {
     fn start(cluster: &Mixed, conversation: &str) -> Self {
         let (file, runtime) = (cluster_file(cluster.folder.path()), tokio::runtime::Runtime::new().unwrap());
-        let gateway = list(&file["nodes"]).iter().find(|node| node["name"] == "gateway-1").unwrap();
         let builder = Client::builder()
-            .gateway(gateway["quic"].as_str().unwrap().parse::<std::net::SocketAddr>().unwrap())
+            .gateway(cluster.address("gateway-1"))
             .tls(ClientTls::public(file["ca"].as_str().unwrap().as_ref()).unwrap())
             .token(cluster.output(Build::Released, "token --user bob --device reader").trim());
         let (client, conversation) =
@@ -240,64 +249,23 @@ impl Reader {
         }
     }
 
-    /// Waits until the cursors have reached the present head, and the receipts too if the cluster has them.
-    fn keeps_up(&self, has_receipts: bool) {
+    /// Waits until the cursors and the receipts have reached the present head.
+    fn keeps_up(&self) {
         let Self { client, conversation, confirmed, runtime } = self;
         let head = eventually("the head", || runtime.block_on(client.show(conversation)).ok()).head;
         wait_until("the cursors move", || confirmed.load(Ordering::Relaxed) >= head);
         let receipts = || runtime.block_on(client.participants(conversation, "", 0));
         let has_read =
             || receipts().is_ok_and(|all| all.participants.iter().any(|it| it.user == "bob" && it.read >= head));
-        wait_until("the receipts move", || !has_receipts || has_read());
+        wait_until("the receipts move", has_read);
     }
 }
 
-#[test]
-#[ignore = "needs a released binary: make upgrade-test"]
-fn the_first_release_is_upgraded_under_load_and_can_return_until_it_is_finalized() {
-    upgrade_and_roll_back(&Mixed::start("ba6ca41"), 3, |_| {}, split_once_no_gateway_is_old);
-}
-
-#[test]
-#[ignore = "needs a released binary: make upgrade-test"]
-fn the_second_release_is_upgraded_and_serves_its_calls_in_every_mix() {
-    let cluster = Mixed::start("cac3629");
-    let old = |line: &str| cluster.output(Build::Released, line);
-    for line in [
-        "conversation create --id tea --participant bob --participant carol",
-        "send tea hello",
-        "message react tea 4 👍 --user bob",
-        "message schedule tea later --in 24h",
-        "conversation link create tea",
-        "conversation ban tea carol",
-        "profile set --name Ann",
-        "block mallory",
-    ] {
-        old(line);
-    }
-    let reads = ["history tea", "message scheduled tea", "conversation link list tea", "conversation bans tea"];
-    let reads = [&reads[..], &["conversation explain tea bob", "profile show ann --user bob", "block"]].concat();
-    let check = same_reads(&cluster, &reads);
-    let place = cluster.folder.path().join("backups").display().to_string();
-    upgrade_and_roll_back(&cluster, 4, check, |cluster| {
-        // The act leaves an audit record, which the released backup job does not know.
-        old("admin revoke --user carol");
-        old(&format!("admin backup create {place}"));
-        split_once_no_gateway_is_old(cluster);
-    });
-    let after_splits = cluster.run(Build::Released, &["admin", "backup", "create", &place]);
-    assert_ne!(after_splits.code, 0, "the released job cannot follow splits");
-    crate::support::run(&["admin", "backup", "drill", &place], b"").well();
-}
-
-#[test]
-#[ignore = "needs a released binary: make upgrade-test"]
-fn the_third_release_is_upgraded_and_exchanges_encrypted_messages_in_every_mix() {
-    let cluster = Mixed::start("465fcf0");
-    let old = |line: &str| cluster.output(Build::Released, line);
-    let folder = cluster.folder.path().display().to_string();
-    std::fs::write(format!("{folder}/menu.txt"), "soup").unwrap();
-    old("admin config set encryption.mode=allow");
+/// Creates what [`features_work`] reads, and returns the commands whose output must never change.
+fn create_data(cluster: &Mixed) -> [&'static str; 11] {
+    let menu = cluster.folder.path().join("menu.txt");
+    std::fs::write(&menu, "soup").unwrap();
+    cluster.output(Build::Released, "admin config set encryption.mode=allow");
     for user in ["ann", "bob"] {
         let status = ["encryption", "status", "--user", user, "--device", "laptop"];
         wait_until("the policy allows keys", || cluster.run(Build::Released, &status).code == 0);
@@ -305,45 +273,34 @@ fn the_third_release_is_upgraded_and_exchanges_encrypted_messages_in_every_mix()
     for line in [
         "conversation create --id vault --participant bob --encrypted --device laptop",
         "conversation create --id work --participant bob",
-        format!("send work rhubarb --file {folder}/menu.txt").as_str(),
+        format!("send work rhubarb --file {}", menu.display()).as_str(),
         "card tasks work Packing Tent Stove",
         "card tick work 4 1 --user bob",
+        "message react work 3 👍 --user bob",
+        "message schedule work later --in 24h",
+        "conversation link create work",
+        "conversation ban work carol",
+        "profile set --name Ann",
+        "block mallory",
         "push set --user bob --level mentions",
         "contact request bob",
         "contact accept ann --user bob",
     ] {
-        old(line);
+        cluster.output(Build::Released, line);
     }
-    let reads = ["history work", "card show work 4", "push show --user bob", "contact list"];
-    let (check_reads, round) = (same_reads(&cluster, &reads), Cell::new(0));
-    let probe = Probe::start(&cluster, bar_users(&cluster, "early"));
-    let check = |cluster: &Mixed| {
-        check_reads(cluster);
-        assert_eq!(cluster.output(Build::This, "file get work 3 --output - --user bob"), "soup");
-        wait_until("search finds the message", || {
-            cluster.run(Build::Released, &["search", "rhubarb"]).stdout.contains("work")
-        });
-        // Ann's device stays on the release. Bob's store was written by it, and moves to this build.
-        let (ann, bob) = ((Build::Released, "--user ann --device laptop"), (Build::This, "--user bob --device laptop"));
-        for ((sender_build, sender), (reader_build, reader)) in [(ann, bob), (bob, ann)] {
-            let text = format!("secret-{}.", round.replace(round.get() + 1));
-            cluster.output(sender_build, &format!("send vault {text} {sender}"));
-            let history = cluster.output(reader_build, &format!("history vault --linearizable {reader}"));
-            assert!(history.contains(&text), "{text} is not in {history}");
-        }
-    };
-    upgrade_and_roll_back(&cluster, 5, check, |cluster| {
-        // Gateways and backup jobs of this release follow splits.
-        cluster.replace("gateway-1", Build::Released);
-        // They also learn what is revoked after the migration.
-        cluster.split_all_shards();
-        let late = Probe::start(cluster, bar_users(cluster, "late"));
-        old(&format!("admin backup create {folder}/backups"));
-        cluster.replace("gateway-1", Build::This);
-        late.stop();
-    });
-    probe.stop();
-    crate::support::run(&["admin", "backup", "drill", &format!("{folder}/backups")], b"").well();
+    [
+        "history work",
+        "history work --linearizable --user bob",
+        "card show work 4",
+        "message scheduled work",
+        "conversation link list work",
+        "conversation bans work",
+        "conversation explain work bob",
+        "profile show ann --user bob",
+        "block",
+        "push show --user bob",
+        "contact list",
+    ]
 }
 
 /// Returns a check that the released command line still prints what it prints now, and that this one succeeds.
@@ -358,60 +315,120 @@ fn same_reads(cluster: &Mixed, reads: &[&str]) -> impl Fn(&Mixed) + use<> {
     }
 }
 
-/// Splits all four shards. A gateway older than 0.3.0 cannot follow a split, so it has to be replaced first.
-fn split_once_no_gateway_is_old(cluster: &Mixed) {
-    let split = |shard, options: &[&str]| cluster.run(Build::This, &[&["admin", "split", shard], options].concat());
-    cluster.replace("gateway-1", Build::Released);
-    wait_until("the old gateway is seen", || split("1", &["--dry-run"]).stderr.contains("gateway-1"));
-    assert!(split("1", &[]).stderr.contains("NOT_BUILT"));
-    cluster.replace("gateway-1", Build::This);
-    cluster.split_all_shards();
+/// Files, search and encrypted messages work.
+fn features_work(cluster: &Mixed, round: usize) {
+    assert_eq!(cluster.output(Build::This, "file get work 3 --output - --user bob"), "soup");
+    wait_until("search finds the message", || {
+        cluster.run(Build::Released, &["search", "rhubarb"]).stdout.contains("work")
+    });
+    // Ann's device stays on the release. Bob's store was written by it, and moves to this build.
+    let (ann, bob) = ((Build::Released, "--user ann --device laptop"), (Build::This, "--user bob --device laptop"));
+    for (n, ((sender_build, sender), (reader_build, reader))) in [(ann, bob), (bob, ann)].into_iter().enumerate() {
+        let text = format!("secret-{round}-{n}.");
+        cluster.output(sender_build, &format!("send vault {text} {sender}"));
+        let history = cluster.output(reader_build, &format!("history vault --linearizable {reader}"));
+        assert!(history.contains(&text), "{text} is not in {history}");
+    }
 }
 
-/// Upgrades a cluster from `level`, rolls it back, upgrades it for good and calls `split`. `check` runs after each
-/// replaced node.
-fn upgrade_and_roll_back(cluster: &Mixed, level: u32, check: impl Fn(&Mixed), split: impl FnOnce(&Mixed)) {
-    let create = ["conversation", "create", "--kind", "group", "--participant", "bob"];
-    let group = cluster.run(Build::Released, &create).well().stdout.trim().to_owned();
+/// A watcher at each gateway sees a new user of the other gateway come online and set a status. The users then disconnect.
+fn presence_crosses_gateways(cluster: &Mixed, round: usize) {
+    for (own, other) in CROSSINGS {
+        let (user, own, other) = (format!("visitor-{round}-{own}"), cluster.address(own), cluster.address(other));
+        let create = format!("conversation create --kind direct --participant bob --user {user}");
+        let direct = cluster.output(Build::Released, &create);
+        let seen = cluster.folder.path().join(format!("{user}.jsonl"));
+        let watch = ["presence", &user, "--watch", "--json", "--user", "bob", "--server", &other];
+        let _watcher =
+            Process(cluster.command(Build::This, &watch).stdout(File::create(&seen).unwrap()).spawn().unwrap());
+        let shows = |state: &str| std::fs::read_to_string(&seen).unwrap().contains(&format!(r#""state":"{state}""#));
+        wait_until("the watcher has the first state", || shows("offline"));
+        let tail = ["tail", direct.trim(), "--user", &user, "--server", &own];
+        let mut device = Process(cluster.command(Build::Released, &tail).stdout(Stdio::null()).spawn().unwrap());
+        wait_until("the user is online", || shows("online"));
+        cluster.output(Build::Released, &format!("presence set busy --user {user} --server {own}"));
+        wait_until("the user is busy", || shows("busy"));
+        kill("-TERM", device.0.id());
+        device.0.wait().unwrap();
+    }
+}
+
+/// The users of that round go offline, which takes about 30 s after they have disconnected.
+fn visitors_go_offline(cluster: &Mixed, round: usize) {
+    for (own, other) in CROSSINGS {
+        let show = format!("presence visitor-{round}-{own} --json --user bob --server {}", cluster.address(other));
+        wait_until("the user is offline", || cluster.output(Build::This, &show).contains(r#""state":"offline""#));
+    }
+}
+
+#[test]
+#[ignore = "needs the released binary: tests/upgrade.sh"]
+fn release_0_4_0_is_upgraded_under_load_and_can_return_while_its_level_is_held() {
+    let cluster = &Mixed::start();
+    let (check_reads, round) = (same_reads(cluster, &create_data(cluster)), Cell::new(0));
+    let early = Probe::start(cluster, bar_users(cluster, "early"));
+    let group = cluster.output(Build::Released, "conversation create --kind group --participant bob").trim().to_owned();
     let (traffic, reader) = (Traffic::start(cluster, &group), Reader::start(cluster, &group));
+    let check = || {
+        let round = round.replace(round.get() + 1);
+        check_reads(cluster);
+        features_work(cluster, round);
+        presence_crosses_gateways(cluster, round);
+        reader.keeps_up();
+    };
     let replace = |node, build| {
         cluster.replace(node, build);
-        check(cluster);
-        reader.keeps_up(level >= 4);
+        check();
     };
-    // Helm begins with the gateways.
+    // Replicas are compared at equal positions, which constant writes can keep apart.
+    let verify = || traffic.paused(|| cluster.verified());
+
     replace("gateway-1", Build::This);
     replace("broker-1", Build::This);
+    // Both roles now have both builds.
+    let mixed = Probe::start(cluster, bar_users(cluster, "mixed"));
+    cluster.split("1");
+    verify();
+    visitors_go_offline(cluster, round.get() - 1);
+    replace("gateway-2", Build::This);
     replace("broker-2", Build::This);
-    assert_eq!(cluster.upgrade("hold")["active_level"], level);
+    assert_eq!(cluster.upgrade("hold")["active_level"], RELEASED_LEVEL);
     replace("broker-3", Build::This);
     // A release that has the newest level leaves nothing to wait for.
-    let waits_for = if level < LEVEL.0 { "it is held back until it is finalized" } else { "" };
-    eventually("all brokers are seen to be new", || {
-        let told = cluster.upgrade("status");
-        (told["waits_for"] == waits_for && told["active_level"] == level).then_some(())
+    let waits_for = if RELEASED_LEVEL < LEVEL.0 { "it is held back until it is finalized" } else { "" };
+    wait_until("all brokers are seen to be new", || {
+        let status = cluster.upgrade("status");
+        status["waits_for"] == waits_for && status["active_level"] == RELEASED_LEVEL
     });
-    // The way back.
+    cluster.split("2");
+    early.stop();
+
+    // On the way back, released gateways first follow brokers that are all new.
     replace("gateway-1", Build::Released);
-    replace("broker-2", Build::Released);
-    replace("broker-1", Build::Released);
-    // Replicas are compared at equal positions, which constant writes can keep apart.
-    traffic.paused(|| cluster.verified());
-    replace("broker-1", Build::This);
-    replace("broker-2", Build::This);
-    // The other way round it works too.
-    replace("gateway-1", Build::This);
+    replace("gateway-2", Build::Released);
+    let late = Probe::start(cluster, bar_users(cluster, "late"));
+    mixed.stop();
+    for broker in ["broker-1", "broker-2", "broker-3"] {
+        replace(broker, Build::Released);
+    }
+    verify();
+
+    for node in NODES.into_iter().rev() {
+        cluster.replace(node, Build::This);
+    }
     wait_until("the level rises", || cluster.upgrade("finalize")["active_level"] == LEVEL.0);
-    check(cluster);
-    split(cluster);
-    check(cluster);
+    check();
+    late.stop();
+    let backups = cluster.folder.path().join("backups").display().to_string();
+    cluster.output(Build::Released, &format!("admin backup create {backups}"));
     let sent = traffic.stop();
     assert!(sent > 100);
-    reader.keeps_up(true);
+    reader.keeps_up();
     cluster.verified();
     let rows =
         cluster.run(Build::This, &["history", &group, "--kind", "message", "--json", "--user", "bob"]).well().rows();
     let bodies: Vec<_> = rows.iter().map(|row| row["body"].as_str().unwrap().to_owned()).collect();
     let expected: Vec<_> = (0..sent).map(|n| format!("line {n}")).collect();
     assert!(bodies == expected, "{} of {sent} lines, or in another order", bodies.len());
+    crate::support::run(&["admin", "backup", "drill", &backups], b"").well();
 }
