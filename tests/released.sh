@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# Runs the SDK programs of released versions, unchanged, against a cluster of this build.
-# The Rust programs are built outside the workspace, as an application is: without its features and compiler flags.
+# Runs the Rust program of the released manual, unchanged, against a cluster of this build.
+# It is built outside the workspace, as an application is: without its features and compiler flags.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 . scripts/env.sh || exit 1
 . scripts/steps.sh
 
 checkout=$PWD
-programs=$checkout/cli/stentor/tests/released
+program=$checkout/cli/stentor/tests/released/8316c18f/program.rs
 stentor=${STENTOR_BIN:-$CARGO_TARGET_DIR/debug/stentor}
 app=$CARGO_TARGET_DIR/released-programs
 STENTOR_DIR=$(mktemp -d)
@@ -15,11 +15,10 @@ export STENTOR_DIR
 trap '"$stentor" cluster down >/dev/null 2>&1; rm -rf "$STENTOR_DIR"' EXIT
 
 build_rust() {
-  mkdir -p "$app/src/bin" && cp Cargo.lock "$app" || return
-  for release in "$programs"/*/; do cp -p "$release/program.rs" "$app/src/bin/$(basename "$release").rs" || return; done
+  mkdir -p "$app/src" && cp Cargo.lock "$app" && cp -p "$program" "$app/src/main.rs" || return
   cat >"$app/Cargo.toml" <<TOML
 [package]
-name = "released-programs"
+name = "released-program"
 version = "0.0.0"
 edition = "2024"
 
@@ -35,28 +34,16 @@ TOML
   (cd "$app" && RUSTFLAGS='' CARGO_TARGET_DIR=$app/target cargo build --quiet)
 }
 
-# The program imports `@stentor/client`, which Node finds in the clone's node_modules.
-run_node() {
-  scripts/web.sh sdk && scripts/web.sh node "$programs/cac3629/program.mjs" "$@"
-}
-
-prints_ok() { [ "$("$@" | tail -1)" = ok ]; }
-token() { "$stentor" token --user "$1" --device "$2"; }
-
-# The manual's program reads variables, and keeps its cursors in the working directory.
+# The program reads variables, and keeps its cursors in the working directory.
 says_hello() (
-  cd "$STENTOR_DIR" && GATEWAY=${server[0]} CA=${server[1]} TOKEN=$(token "$1" laptop) timeout 120 "$app/target/debug/$1" |
-    tail -1 | grep -xE "[0-9]+ $1: hello" >/dev/null
+  cd "$STENTOR_DIR" || exit
+  GATEWAY=$(sed -n 's/.*"quic": "\(.*\)".*/\1/p' cluster.json) CA=pki/ca.pem TOKEN=$("$stentor" token --user ann --device laptop) \
+    timeout 120 "$app/target/debug/released-program" | tail -1 | grep -xE "[0-9]+ ann: hello" >/dev/null
 )
 
 # With the argument `build`, the script only fills the build cache.
 [ "${1:-}" != build ] || { build_rust; exit; }
-step "released Rust programs compile" build_rust
-"$stentor" cluster up --shards 2 >/dev/null || exit 1
-server=("$(sed -n 's/.*"quic": "\(.*\)".*/\1/p' "$STENTOR_DIR/cluster.json")" "$STENTOR_DIR/pki/ca.pem")
-step "Rust program of 0.1.0" prints_ok timeout 120 "$app/target/debug/ba6ca41" "${server[@]}" \
-  "$(token ann first)" "$(token bob first)" "$STENTOR_DIR"
-step "Rust program of 0.2.0" prints_ok timeout 120 "$app/target/debug/cac3629" "${server[@]}" "$(token ann second)"
-step "Rust program of 0.3.0" says_hello 465fcf0
-step "Node program of 0.2.0" prints_ok run_node "${server[@]}" "$(token ann node)"
+step "Rust program of 0.4.0 compiles" build_rust
+"$stentor" cluster up --brokers 1 --shards 2 >/dev/null || exit 1
+step "Rust program of 0.4.0 runs" says_hello
 exit "$failed"

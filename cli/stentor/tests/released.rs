@@ -1,12 +1,12 @@
 //! Opens the data and backups of released versions with this build. Users must read what they read then.
 //!
-//! The fixtures in `released/` were written by those versions and are never regenerated. The tests of the SDKs run
-//! the programs beside them.
+//! The fixtures in `released/` were written by those versions and are never regenerated. Their README says what they
+//! hold.
 
 #[rustfmt::skip]
 #[allow(dead_code, unused_variables, clippy::all, clippy::large_futures, reason = "compiling it is the test")]
-#[path = "released/465fcf0/snippets.rs"]
-mod snippets_of_0_3_0;
+#[path = "released/8316c18f/snippets.rs"]
+mod snippets_of_0_4_0;
 
 use std::{
     path::{Path, PathBuf},
@@ -18,36 +18,71 @@ use serde_json::Value;
 
 use crate::{
     api::ways::Way,
-    support::{eventually, processes::Processes, run},
+    support::{eventually, list, processes::Processes, run},
 };
 
-/// Whether the date is 2027-12-24 or later. Within a week of it, the scheduled message of each recorded conversation of
-/// `cac3629` and `465fcf0` adds an event, and the audit records of `465fcf0` expire.
-fn a_year_has_passed() -> bool {
-    SystemTime::now() > UNIX_EPOCH + Duration::from_secs(1_829_650_000)
+const KILLED: &str = "465fcf0-killed";
+/// The text of the message that is scheduled in the recorded conversations, and the same in Base64.
+const SCHEDULED: [&str; 2] = ["next year", "bmV4dCB5ZWFy"];
+/// The fields of a conversation that a new message changes.
+const MOVED_BY_A_MESSAGE: [&str; 4] = ["head", "unread", "newestMs", "lastMessageSeq"];
+
+/// Whether the fixture is older than 363 days. Its scheduled messages are sent after 364 days, and its audit records expire
+/// after 365.
+fn is_a_year_old(version: &str) -> bool {
+    let written_ms = recorded(version, "histories")[0]["events"][0]["stamp_ms"].as_u64().unwrap();
+    SystemTime::now() > UNIX_EPOCH + Duration::from_millis(written_ms) + Duration::from_hours(363 * 24)
+}
+
+/// Removes the scheduled message from a response, whether it is pending or sent, and the fields that its sending changes.
+fn remove_scheduled(response: &mut Value) {
+    match response {
+        Value::Array(items) => {
+            items.retain(|item| item["text"] != SCHEDULED[0] && item["body"] != SCHEDULED[1]);
+            items.iter_mut().for_each(remove_scheduled);
+        }
+        Value::Object(fields) => {
+            fields.values_mut().for_each(remove_scheduled);
+            // JSON leaves an empty list out.
+            fields.retain(|name, value| {
+                !MOVED_BY_A_MESSAGE.contains(&name.as_str()) && !value.as_array().is_some_and(Vec::is_empty)
+            });
+        }
+        _ => {}
+    }
 }
 
 fn fixture(version: &str, name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(version).join(name)
 }
 
-fn unpack(version: &str, name: &str) -> (PathBuf, tempfile::TempDir) {
-    let folder = tempfile::tempdir().unwrap();
-    let archive = fixture(version, &format!("{name}.tar.gz"));
-    assert!(Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(folder.path()).status().unwrap().success());
-    (folder.path().join(name), folder)
+/// Unpacks a fixture's `cluster` or `backup` into a temporary folder.
+pub(crate) fn unpack(version: &str, name: &str) -> tempfile::TempDir {
+    let (archive, folder) = (fixture(version, &format!("{name}.tar.gz")), tempfile::tempdir().unwrap());
+    let mut tar = Command::new("tar");
+    tar.arg("-xzf").arg(archive).arg("--strip-components=1").arg("-C").arg(folder.path());
+    assert!(tar.status().unwrap().success());
+    folder
 }
 
-fn recorded(version: &str, name: &str) -> Vec<Value> {
+pub(crate) fn recorded(version: &str, name: &str) -> Vec<Value> {
     let output = Command::new("gzip").arg("-dc").arg(fixture(version, &format!("{name}.jsonl.gz"))).output().unwrap();
     let rows: Vec<Value> = String::from_utf8(output.stdout).unwrap().lines().map(|row| row.parse().unwrap()).collect();
     assert!(!rows.is_empty(), "{version} has no {name}");
     rows
 }
 
+/// Starts a fixture's cluster. It must have left the levels below 6 by the time that it is ready.
 fn start(version: &str) -> Processes {
-    let (dir, folder) = unpack(version, "cluster");
-    Processes::existing(dir, folder)
+    let folder = unpack(version, "cluster");
+    let cluster = Processes::existing(folder.path().to_owned(), folder);
+    assert_upgraded(&cluster);
+    cluster
+}
+
+pub(crate) fn assert_upgraded(cluster: &Processes) {
+    let status = cluster.run_line("admin upgrade status --json").well().rows().remove(0);
+    assert!(status["active_level"].as_u64() >= Some(6), "{status}");
 }
 
 /// Whether `now` has everything of `then`. Later versions may add fields.
@@ -61,17 +96,15 @@ fn contains(now: &Value, then: &Value) -> bool {
     }
 }
 
-fn assert_histories(cluster: &Processes, version: &str) {
-    let histories = recorded(version, "histories");
+pub(crate) fn assert_histories(cluster: &Processes, version: &str) {
+    let (histories, is_due) = (recorded(version, "histories"), is_a_year_old(version));
     for then in &histories {
         let (conversation, user) = (then["conversation"].as_str().unwrap(), then["user"].as_str().unwrap());
         let now = cluster.run(&["history", conversation, "--user", user, "--json", "--linearizable"], b"");
         assert_eq!(now.code as i64, then["exit"].as_i64().unwrap(), "{conversation} as {user}: {}", now.stderr);
         if now.code == 0 {
             let (mut rows, events) = (now.rows(), then["events"].as_array().unwrap());
-            if a_year_has_passed() {
-                rows.retain(|row| row["body"] != "next year");
-            }
+            rows.retain(|row| !is_due || row["body"] != SCHEDULED[0]);
             // A restore skips the seqs that the lost cluster may have given out after the backup.
             if rows.len() == events.len() + 1 && rows[events.len()]["hidden"]["to"].as_u64() >= Some(u32::MAX.into()) {
                 rows.pop();
@@ -85,15 +118,14 @@ fn assert_histories(cluster: &Processes, version: &str) {
 }
 
 async fn assert_responses(cluster: &Processes, version: &str) {
-    let channel = cluster.channel("gateway-1");
-    for then in recorded(version, "responses") {
-        let (method, request) = (then["method"].as_str().unwrap(), &then["request"]);
-        let shows_head = ["/History", "/Show", "/List", "/ListScheduled"].iter().any(|name| method.ends_with(name));
-        if shows_head && a_year_has_passed() {
-            continue;
-        }
+    let (channel, is_due) = (cluster.channel("gateway-1"), is_a_year_old(version));
+    for mut then in recorded(version, "responses") {
         let token = then["user"].as_str().map_or_else(|| cluster.admin_token(), |user| cluster.token(user, "phone"));
-        let now = Way::Http(channel.clone(), token).call(method, request).await;
+        let mut now = Way::Http(channel.clone(), token).call(then["method"].as_str().unwrap(), &then["request"]).await;
+        if is_due && let Ok(now) = &mut now {
+            remove_scheduled(now);
+            remove_scheduled(&mut then["answer"]);
+        }
         let is_same = match &now {
             Ok(now) => then["status"] == 200 && contains(now, &then["answer"]),
             Err(reason) => then["status"] == 403 && reason == "NOT_A_PARTICIPANT",
@@ -105,9 +137,10 @@ async fn assert_responses(cluster: &Processes, version: &str) {
 /// Runs the recorded commands that `is_wanted` selects by their words.
 fn assert_commands(cluster: &Processes, version: &str, is_wanted: impl Fn(&[&str]) -> bool) {
     for then in recorded(version, "commands") {
-        let words = |key: &str| then[key].as_array().unwrap().iter().map(|word| word.as_str().unwrap()).collect();
+        let words = |key: &str| list(&then[key]).iter().map(|word| word.as_str().unwrap()).collect();
         let (args, prints): (Vec<&str>, Vec<&str>) = (words("args"), words("prints"));
-        if is_wanted(&args) {
+        let has_expired = args == ["admin", "audit"] && is_a_year_old(version);
+        if is_wanted(&args) && !has_expired {
             // The search index opens, or is rebuilt, in the background.
             eventually(&format!("{args:?} prints {prints:?}"), || {
                 let printed = cluster.run(&args, b"").stdout;
@@ -138,7 +171,7 @@ fn assert_encryption_continues(cluster: &Processes) {
     }
 }
 
-fn assert_writable(cluster: &Processes, version: &str) {
+pub(crate) fn assert_writable(cluster: &Processes, version: &str) {
     let first = recorded(version, "histories").remove(0);
     let (conversation, user) = (first["conversation"].as_str().unwrap(), first["user"].as_str().unwrap());
     cluster.run(&["send", conversation, "still here", "--user", user], b"").well();
@@ -155,7 +188,7 @@ fn the_data_of_0_1_0_opens_whole() {
 #[test]
 fn two_folders_with_the_same_ports_start_at_the_same_time() {
     let starts = [(); 2].map(|()| unpack("cac3629", "cluster"));
-    let starts = starts.map(|(dir, folder)| std::thread::spawn(|| Processes::existing(dir, folder)));
+    let starts = starts.map(|folder| std::thread::spawn(|| Processes::existing(folder.path().to_owned(), folder)));
     let [first, second] = starts.map(std::thread::JoinHandle::join).map(Result::unwrap);
     assert_ne!(first.api("broker-1"), second.api("broker-1"));
 }
@@ -173,21 +206,49 @@ async fn the_data_of_0_3_0_opens_whole() {
     let cluster = start("465fcf0");
     assert_histories(&cluster, "465fcf0");
     assert_responses(&cluster, "465fcf0").await;
-    assert_commands(&cluster, "465fcf0", |args| !(args == ["admin", "audit"] && a_year_has_passed()));
+    assert_commands(&cluster, "465fcf0", |_| true);
     assert_search_is_upgraded(&cluster);
     assert_encryption_continues(&cluster);
     assert_writable(&cluster, "465fcf0");
 }
 
+#[test]
+fn a_cluster_of_0_3_0_that_was_killed_under_load_opens_whole() {
+    let cluster = start(KILLED);
+    assert_histories(&cluster, KILLED);
+    // A line that was not acknowledged may have been committed.
+    let lines: Vec<String> = cluster.messages("load").into_iter().map(|(_, line)| line).collect();
+    let acknowledged = recorded(KILLED, "acknowledged").len();
+    assert!(lines.len() >= acknowledged, "{} of {acknowledged} lines", lines.len());
+    assert_eq!(lines, (0..lines.len()).map(|n| format!("line {n}")).collect::<Vec<_>>());
+    // The replicas have replayed their logs from different checkpoints.
+    assert_writable(&cluster, KILLED);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_data_of_0_4_0_opens_whole() {
+    let cluster = start("8316c18f");
+    assert_histories(&cluster, "8316c18f");
+    assert_responses(&cluster, "8316c18f").await;
+    assert_commands(&cluster, "8316c18f", |_| true);
+    assert_encryption_continues(&cluster);
+    assert_writable(&cluster, "8316c18f");
+}
+
 fn assert_restored(version: &str) -> Processes {
-    let (backup, _folder) = unpack(version, "backup");
-    let backup = backup.to_str().unwrap();
+    let folder = unpack(version, "backup");
+    let backup = folder.path().to_str().unwrap();
     run(&["admin", "backup", "verify", backup], b"").well();
     let cluster = Processes::up(1, 2);
     cluster.run(&["admin", "restore", backup], b"").well();
     assert_histories(&cluster, version);
     assert_writable(&cluster, version);
     cluster
+}
+
+/// A backup has no device stores, and so no keys for the encrypted conversation.
+fn needs_no_keys(args: &[&str]) -> bool {
+    !args.contains(&"vault")
 }
 
 #[test]
@@ -197,9 +258,10 @@ fn a_backup_of_0_2_0_is_restored_whole() {
 
 #[test]
 fn a_backup_of_0_3_0_is_restored_whole() {
-    let cluster = assert_restored("465fcf0");
-    // A backup has no device stores, and so no keys for the encrypted history.
-    assert_commands(&cluster, "465fcf0", |args| {
-        args[0] != "history" && !(args == ["admin", "audit"] && a_year_has_passed())
-    });
+    assert_commands(&assert_restored("465fcf0"), "465fcf0", needs_no_keys);
+}
+
+#[test]
+fn a_backup_of_0_4_0_is_restored_whole() {
+    assert_commands(&assert_restored("8316c18f"), "8316c18f", needs_no_keys);
 }

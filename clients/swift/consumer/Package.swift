@@ -3,7 +3,7 @@
 
 import PackageDescription
 
-let programs = ["Example", "Example_465fcf0", "Checks", "Driver"]
+let programs = ["Example", "Example_8316c18f", "Checks", "Driver"]
 
 let package = Package(
   name: "Consumer",

@@ -1,18 +1,17 @@
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
-import { Backend, Signer } from "@stentor/client/backend";
-import { ConversationKind } from "@stentor/client";
+import { createBackend, Signer, v1 } from "@stentor/client/backend";
 
 const cluster = JSON.parse(readFileSync(`${process.env.STENTOR_DIR}/cluster.json`, "utf8"));
 const gateway = cluster.nodes.find((node) => node.role === "gateway").quic;
 const { kid, private_key } = cluster.signing_key;
 const signer = new Signer({ app: cluster.app, kid, key: readFileSync(private_key) });
-const admin = new Backend({ url: `https://${gateway}`, ca: readFileSync(cluster.ca, "utf8"), signer }).asAdmin("backend");
+const admin = createBackend({ url: `https://${gateway}`, ca: readFileSync(cluster.ca, "utf8"), signer }).asAdmin("backend");
 
 const unless = (reason) => (error) => {
   if (error.reason !== reason) throw error;
 };
-const team = { conversation: "team", kind: ConversationKind.GROUP, historyFull: true, details: { title: "Team" } };
+const team = { conversation: "team", kind: v1.ConversationKind.GROUP, historyFull: true, details: { title: "Team" } };
 await admin.conversations.create(team).catch(unless("ALREADY_EXISTS"));
 
 // Replace this with your own sign-in.

@@ -5,7 +5,7 @@ import java.io.File
 suspend fun main() {
     val authority = File(System.getenv("CA")).readBytes()
     val options = Options(gateways = listOf(System.getenv("GATEWAY")), store = "ann.db", authority = authority)
-    StentorClient.open(options) { System.getenv("TOKEN") }.use { client ->
+    StentorClient.open(options, SyncMode.ON_DEMAND) { System.getenv("TOKEN") }.use { client ->
         val chat = client.direct("bob")
         val text = "Hello 👋 @bob"
         val mention = TextEntity(EntityKind.MENTION, text.indexOf("@bob") until text.length, "bob")

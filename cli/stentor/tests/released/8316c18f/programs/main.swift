@@ -4,7 +4,7 @@ import Stentor
 let env = ProcessInfo.processInfo.environment
 let authority = try Data(contentsOf: URL(fileURLWithPath: env["CA"]!))
 let options = Options(gateways: [env["GATEWAY"]!], store: "ann.db", authority: authority)
-let client = try await StentorClient(options) { env["TOKEN"]! }
+let client = try await StentorClient(options, sync: .onDemand) { env["TOKEN"]! }
 
 let chat = try await client.direct(with: "bob")
 let text = "Hello 👋 @bob"

@@ -1,22 +1,20 @@
-//! The Rust snippets of the manual of `465fcf0`, as printed. They must compile unchanged with every later SDK. The
+//! The Rust snippets of the manual of `8316c18f`, as printed. They must compile unchanged with every later SDK. The
 //! imports and the signatures supply what the manual leaves to the reader.
 
-use stentor_client::{Client, ConversationId, Create, Event, Item, Message, TimelineOptions, UserId, feed::FeedEntry};
+use stentor_client::{Client, ConversationId, Create, Event, Item, Message, TimelineOptions, UserId};
 
 type Outcome = Result<(), Box<dyn std::error::Error>>;
 
 fn draw<'a>(_: impl Iterator<Item = &'a Item>) {}
-
-async fn archive(_: &FeedEntry) -> Outcome {
-    Ok(())
-}
 
 async fn fetch_token() -> Result<String, String> {
     Ok(String::new())
 }
 
 async fn timeline(client: &Client, conversation: ConversationId) -> Outcome {
-    let mut timeline = client.timeline(&conversation, TimelineOptions::default());
+    let mut options = TimelineOptions::default();
+    options.folded = true; // a load brings 30 messages, and the joins between them
+    let mut timeline = client.timeline(&conversation, options);
     timeline.latest().await?;
     while let Some(incoming) = client.next().await {
         if timeline.apply(&incoming) {
@@ -51,7 +49,7 @@ async fn any_method(client: &Client) -> Outcome {
 }
 
 async fn offline(address: String, conversation: ConversationId) -> Outcome {
-    let builder = Client::builder().gateway(address).token_source(fetch_token).follow_all();
+    let builder = Client::builder().gateway(address).token_source(fetch_token).follow_all().skip_history().max_backlog(200);
     let client = builder.store("ann/device.db").open().await?;      // needs no network and no token
     let inbox = client.inbox("", 0).await?;
     client.send_pipelined(&conversation, Message::text("hello")).await?;   // on disk when it returns
@@ -63,13 +61,4 @@ async fn encryption(token: String) -> Outcome {
     let tea = client.create_encrypted(Create::group([UserId::new("bob")?])).await?.conversation;
     client.send(&tea, Message::text("only for bob")).await?;
     Ok(())
-}
-
-async fn feed(token: String) -> Outcome {
-    let mut feed = Client::builder().gateway("chat.example:7443").token(token).feed("audit")?;
-    loop {
-        for entry in feed.next().await? {
-            archive(&entry).await?;
-        }
-    }
 }

@@ -9,11 +9,12 @@ verifier = WebhookVerifier(os.environ["SECRET"])
 class Receiver(BaseHTTPRequestHandler):
     def do_POST(self):
         try:
-            event = verifier.verify(self.rfile.read(min(int(self.headers["content-length"]), 1 << 20)), self.headers)
+            events = verifier.verify_all(self.rfile.read(min(int(self.headers["content-length"]), 1 << 20)), self.headers)
         except StentorError as error:
-            return self.send_error(400, error.reason)
-        if event.type == "message.created":
-            print(event.entry.conversation, event.entry.event.text, flush=True)
+            return self.send_error(401, error.reason)
+        for event in events:
+            if event.type == "message.created":
+                print(event.entry.conversation, event.entry.event.text, flush=True)
         self.send_response(204)
         self.end_headers()
 

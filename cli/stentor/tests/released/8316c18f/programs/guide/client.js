@@ -1,9 +1,10 @@
-import { Client, Stores } from "@stentor/client";
+import { Client, outbox, Stores } from "@stentor/client";
 
 localStorage.device ??= crypto.randomUUID();
 const session = async () => (await fetch(`/session?device=${localStorage.device}`)).json();
+const token = async () => (await session()).token;
 
-export const client = new Client({ url: (await session()).url, token: async () => (await session()).token });
+export const client = new Client({ url: (await session()).url, token, outbox: outbox(), skipHistory: true, maxBacklog: 100 });
 export const stores = new Stores(client);
 
 /** Draws a store now, and after each change. Returns a function that stops this. */

@@ -1,14 +1,13 @@
 import { readFileSync } from "node:fs";
-import { ConversationKind, Role, text } from "@stentor/client";
-import { Backend, Signer } from "@stentor/client/backend";
+import { createBackend, Signer, text, v1 } from "@stentor/client/backend";
 
 const { GATEWAY, CA, KEY } = process.env;
 const signer = new Signer({ app: "demo", kid: "dev", key: readFileSync(KEY) });
 console.log("token:", signer.sign({ user: "bob", device: "phone" }));
 
-const backend = new Backend({ url: `https://${GATEWAY}`, ca: readFileSync(CA, "utf8"), signer });
+const backend = createBackend({ url: `https://${GATEWAY}`, ca: readFileSync(CA, "utf8"), signer });
 const { conversation } = await backend.asAdmin("shop").conversations.create({
-  kind: ConversationKind.GROUP, participants: ["ann", "bob"], roles: { ann: Role.OWNER }, withoutCaller: true,
+  kind: v1.ConversationKind.GROUP, participants: ["ann", "bob"], roles: { ann: v1.Role.OWNER }, withoutCaller: true,
 });
 
 const ann = backend.asUser("ann");

@@ -1,4 +1,4 @@
-import { FileCache, isMessage, text, uploadFile } from "@stentor/client";
+import { FileCache, text } from "@stentor/client";
 import { client, draw, element, stores } from "./client.js";
 
 const [main, form, output] = ["main", "form", "output"].map((name) => document.querySelector(name));
@@ -7,7 +7,7 @@ let close = () => {};
 
 export function open(conversation) {
   close();
-  const messages = stores.messages(conversation);
+  const messages = stores.messages(conversation, { messagesOnly: true });
   const watched = new Map();
 
   function link({ id }) {
@@ -21,13 +21,8 @@ export function open(conversation) {
     const line = (event) =>
       element("p", {}, `${event.sender}: ${event.deleted ? "(deleted)" : text(event)} `, ...event.files.map(link));
     const pending = ({ send, refusal }) => element("p", {}, `${send.text} (${refusal?.message ?? "sending"})`);
-    main.replaceChildren(...events.filter(isMessage).map(line), ...outgoing.map(pending));
+    main.replaceChildren(...events.map(line), ...outgoing.map(pending));
     if (upto && document.hasFocus()) client.read(conversation, upto);
-  }
-
-  async function send(text, file) {
-    const uploads = file ? [await uploadFile(client, conversation, file)] : [];
-    await client.send(conversation, { text, files: uploads.map(({ id }) => id) });
   }
 
   const stop = draw(messages, render);
@@ -36,7 +31,8 @@ export function open(conversation) {
   form.hidden = false;
   form.onsubmit = (event) => {
     event.preventDefault();
-    send(form.text.value, form.file.files[0]).catch((error) => (output.value = error.message));
+    const attachments = [...form.file.files].map((content) => ({ content }));
+    client.send(conversation, form.text.value, attachments).catch((error) => (output.value = error.message));
     form.reset();
   };
 }
