@@ -15,6 +15,7 @@ mod giveup;
 mod log_volume;
 mod operations;
 mod quarantine;
+mod released;
 mod removal;
 mod scrub;
 mod snapshots;

@@ -59,6 +59,7 @@ mod sign_in;
 mod signals;
 mod slow_link;
 mod splits;
+mod start_gate;
 mod support;
 mod tasks;
 mod tenants;
