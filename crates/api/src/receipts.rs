@@ -6,7 +6,9 @@ use std::{sync::Arc, time::Duration};
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use parking_lot::Mutex;
 use stentor_engine::{
-    command, limits,
+    command,
+    conversation::receive::receive,
+    limits,
     receipts::{self, InFlight, Update},
 };
 use stentor_proto::ids::{AppId, ConversationId, Seq, ShardId, UserId};

@@ -8,7 +8,7 @@ use futures_util::{Stream, stream};
 use stentor_api::named;
 use stentor_engine::{limits, session::client::credit_cost, session::server::Server};
 use stentor_proto::{
-    frame::{ClientFrame, ServerFrame},
+    frame::{ClientFrame, ServerFrame, split},
     ids::{DeviceId, SessionNo},
     reason::Reason,
     v1::{self, Refusal, SubscribeRequest, SubscribeResponse},

@@ -42,7 +42,7 @@ use crate::{
     loader::Loader,
     log::ShardLog,
     machine::ShardMachine,
-    marker, options,
+    marker,
     quarantine::Quarantine,
     reader::ShardReader,
     scrub::{Scrubber, Scrubs},

@@ -121,7 +121,7 @@ impl Device {
         let seqs = hit.event.iter().map(|event| event.seq).collect();
         let request =
             v1::HistoryRequest { conversation: hit.conversation.clone(), seqs, with_deleted: true, ..<_>::default() };
-        let items = unless_final(self.history(request, true).await)?.unwrap_or_default().items;
+        let items = unless_final(self.history(request).await)?.unwrap_or_default().items;
         let has_content = |item: &v1::Item| matches!(&item.item, Some(v1::item::Item::Record(it)) if record::is_erased(it) == Ok(false));
         Ok(items.iter().any(has_content))
     }

@@ -298,7 +298,7 @@ mod tests {
             assert_eq!(rows.clone().result(5, ApplyLevel(5), &rename(Some(2))), Ok(()));
             let key = Entity::conversation("app", "tea").head();
             let head = *state::read::<ConversationRow>(&mut rows, &key).unwrap().unwrap();
-            let shown = View::admin(head).version(floor, LEVEL);
+            let shown = View::admin(head).version(floor);
             assert_eq!(rows.result(5, LEVEL, &rename(Some(shown))), Ok(()));
             // A lost change had version 3.
             assert_eq!(rows.result(5, LEVEL, &rename(Some(3))), Err(Reason::WrongVersion));
