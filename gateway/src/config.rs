@@ -10,10 +10,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 pub use stentor_engine::rate::Rate as RateLimit;
-use stentor_engine::{
-    limits,
-    rate::{Meter, Rates},
-};
+use stentor_engine::{limits, meta::rates::Meter, rate::Rates};
 use stentor_gossip::GossipConfig;
 use stentor_proto::{frame, ids::BrokerId, internal::NodeReport};
 use stentor_telemetry::TracesConfig;
@@ -303,7 +300,7 @@ impl NodeConfig for GatewayConfig {
         unless(numbers.first() != Some(&0), "`broker` counts from 1");
         unless(numbers.windows(2).all(|w| w.first() != w.last()), "two `brokers` have the same number");
         unless(self.zone.is_none() || self.zone_file.is_none(), "`zone_file` cannot be given beside `zone`");
-        if let Some(Err(rule)) = self.region.as_deref().map(stentor_engine::regions::check_name) {
+        if let Some(Err(rule)) = self.region.as_deref().map(stentor_engine::meta::regions::check_name) {
             unless(false, rule);
         }
         let bounds = &self.limits;

@@ -8,9 +8,9 @@ use std::{collections::BTreeMap, hash::BuildHasher, sync::Arc};
 
 use hashbrown::{DefaultHashBuilder, HashMap, HashTable};
 use stentor_engine::{
+    access::screen::stretch,
     delivery::{BadRun, HeadNews, PushRun, Told, run_of_records},
-    limits,
-    session::frames::stretch,
+    limits, rules,
 };
 use stentor_proto::{
     Bytes,
@@ -51,14 +51,14 @@ pub(crate) struct Named {
 /// Of a [`Place`]: the slot stands here, the shard's place above.
 const SLOT_BITS: u32 = 20;
 const _: () = assert!(limits::GATEWAY_SHARD_CONVERSATIONS == 1 << SLOT_BITS);
-const _: () = assert!(limits::MAX_SHARDS <= 1 << (u32::BITS - SLOT_BITS));
+const _: () = assert!(rules::MAX_SHARDS <= 1 << (u32::BITS - SLOT_BITS));
 
 /// A topic's place at this gateway. It is one topic's as long as any session watches it there.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Place(u32);
 
 impl Place {
-    /// `shard` is the shard's own place at this gateway, below [`limits::MAX_SHARDS`].
+    /// `shard` is the shard's own place at this gateway, below [`stentor_engine::rules::MAX_SHARDS`].
     pub(crate) const fn new(shard: u16, slot: Slot) -> Self {
         Self((shard as u32) << SLOT_BITS | slot)
     }

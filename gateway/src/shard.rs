@@ -127,7 +127,7 @@ pub(crate) struct Shard {
 }
 
 impl Shard {
-    /// `place` is its own at this gateway, below [`limits::MAX_SHARDS`]. Each `generation` has other request ids, so that a
+    /// `place` is its own at this gateway, below [`stentor_engine::rules::MAX_SHARDS`]. Each `generation` has other request ids, so that a
     /// late response to a retired state of the same shard meets nobody.
     pub(crate) fn new(id: ShardId, place: u16, end_slot: u16, generation: u8, metrics: &Metrics) -> Self {
         let generation = u64::from(generation % 8);

@@ -368,7 +368,7 @@ impl NodeConfig for BrokerConfig {
         );
         unless([1, 3, 5].contains(&self.replicas), "`replicas` is 1, 3 or 5");
         unless(self.zone.is_none() || self.zone_file.is_none(), "`zone_file` cannot be given beside `zone`");
-        if let Some(Err(rule)) = self.region.as_deref().map(stentor_engine::regions::check_name) {
+        if let Some(Err(rule)) = self.region.as_deref().map(stentor_engine::meta::regions::check_name) {
             unless(false, rule);
         }
         unless(

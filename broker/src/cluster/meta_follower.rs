@@ -7,7 +7,6 @@ use stentor_engine::{
     command,
     effect::Outcome,
     health::NEWS,
-    limits,
     meta::{FIRST_INCARNATION, placement_key},
     placement, planner,
 };
@@ -251,7 +250,7 @@ fn founding_commands(config: &BrokerConfig, bootstrap: &Bootstrap) -> Result<Vec
         shard.replicas = meta_voters(config).map(ReplicaId::to_u64).collect();
     }
     commands.push(command::put_placement(plan, 0));
-    debug_assert!(commands.iter().all(|c| c.encoded_len() <= limits::MAX_COMMAND_BYTES));
+    debug_assert!(commands.iter().all(|c| c.encoded_len() <= command::MAX_COMMAND_BYTES));
     Ok(commands)
 }
 

@@ -11,6 +11,7 @@ use stentor_engine::{
     apply::LEVEL,
     command, limits, placement,
     planner::{self, Broker, Duty},
+    rules,
     usage::Usage,
 };
 use stentor_proto::{
@@ -195,5 +196,5 @@ fn placement_changes_stay_small_while_a_broker_is_replaced() {
 #[test]
 #[ignore = "takes minutes: make control-plane-test"]
 fn the_control_plane_of_the_largest_cluster() {
-    replace_a_broker(100, 100, limits::MAX_SHARDS);
+    replace_a_broker(100, 100, rules::MAX_SHARDS);
 }

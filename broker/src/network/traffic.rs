@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
 use prometheus_client::metrics::counter::Counter;
-use stentor_engine::{limits, regions};
+use stentor_engine::{limits, meta::regions};
 use stentor_proto::{
     Bytes, Message,
     internal::{PeerBatch, PeerFrame},

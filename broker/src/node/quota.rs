@@ -12,8 +12,8 @@ use std::{
 use futures_util::future::join_all;
 use parking_lot::{Mutex, RwLock};
 use stentor_engine::{
+    command::adds_data,
     conversation::files::quota::{FileBytes, Quotas},
-    space::adds_data,
 };
 use stentor_proto::{
     ids::{AppId, BrokerId, META_SHARD, ShardId},

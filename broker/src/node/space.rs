@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use parking_lot::RwLock;
-use stentor_engine::space::adds_data;
+use stentor_engine::command::adds_data;
 use stentor_proto::{
     ids::{BrokerId, META_SHARD, ReplicaId},
     internal::Command,

@@ -2,8 +2,8 @@
 //! seqs have lost their content, but not which of them are messages, so only those records are read.
 
 use stentor_engine::{
+    access::screen::header,
     conversation::erase::stretch_of,
-    delivery::header,
     key::{Entity, Kind},
     rows::Row,
 };

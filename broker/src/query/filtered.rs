@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use stentor_engine::{
-    delivery::header,
+    access::screen::header,
     folding::{Class, class},
     limits,
 };

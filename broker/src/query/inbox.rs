@@ -6,8 +6,7 @@
 use std::collections::BTreeMap;
 
 use stentor_engine::{
-    access::{View, is_unread},
-    delivery::header,
+    access::{View, is_unread, screen::header},
     key::{Entity, Kind, RowKey},
     limits,
     rows::Row,

@@ -2,7 +2,7 @@
 //! returns their results as they are.
 
 use stentor_engine::{
-    delivery::header,
+    access::screen::header,
     key::Entity,
     rows::Row,
     user::{blocked_key, contact},

@@ -4,8 +4,7 @@
 use std::collections::BTreeSet;
 
 use stentor_engine::{
-    access::{Segment, View, is_unread},
-    delivery::header,
+    access::{Segment, View, is_unread, screen::header},
     key::Entity,
     limits,
     rows::Row,

@@ -12,7 +12,7 @@ use std::{
 
 use hashbrown::{Equivalent, HashMap};
 use parking_lot::Mutex;
-use stentor_engine::{effect::Effect, limits};
+use stentor_engine::{apply, effect::Effect, limits};
 use stentor_proto::{
     Bytes, Message,
     ids::{ShardId, Slot},
@@ -133,7 +133,7 @@ impl Attached {
         let records = run.records.iter().map(Bytes::len).sum::<usize>();
         let bytes = records + run.topic.app.len() + run.topic.id.len() + FRAME_BYTES;
         // A record shares the memory of those around it, which only a stream that keeps up may hold.
-        let records = match self.queue.bytes() < limits::RECORD_ARENA_BYTES {
+        let records = match self.queue.bytes() < apply::RECORD_ARENA_BYTES {
             true => run.records.clone(),
             false => run.records.iter().map(|record| Bytes::copy_from_slice(record)).collect(),
         };

@@ -2,6 +2,7 @@
 
 use futures_util::{FutureExt, StreamExt};
 use hashbrown::HashSet;
+use stentor_engine::apply;
 use stentor_proto::ids::Seq;
 
 use super::*;
@@ -48,7 +49,7 @@ fn a_stream_that_falls_behind_holds_nothing_but_its_own_events() {
     let slow = Attached::new("slow".into());
     let mut out = Batches::of(slow.queue.clone());
     interest.add(&slow, Topic::conversation("app", "a"));
-    let arena = Bytes::from(vec![7; limits::RECORD_ARENA_BYTES]);
+    let arena = Bytes::from(vec![7; apply::RECORD_ARENA_BYTES]);
     let part = |seq: u64, bytes| Effect::FanOut {
         app: "app".into(),
         conversation: "a".into(),
@@ -56,7 +57,7 @@ fn a_stream_that_falls_behind_holds_nothing_but_its_own_events() {
         record: arena.slice(..bytes),
     };
     // The second one finds a queue that is already long.
-    interest.fan_out(&[part(1, limits::RECORD_ARENA_BYTES)], &metrics);
+    interest.fan_out(&[part(1, apply::RECORD_ARENA_BYTES)], &metrics);
     interest.fan_out(&[part(2, 10)], &metrics);
     let shares = |frame: &Frame| match frame {
         Frame::Live(live) => live.records[0].as_ptr() == arena.as_ptr(),

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
-use stentor_engine::limits;
+use stentor_engine::rules;
 use stentor_proto::ids::{AppId, ShardId};
 
 use super::{
@@ -75,7 +75,7 @@ impl Replicas {
     ) -> Option<Arc<HostedShard>> {
         let mut early = self.early_waits.lock();
         let Some(hosted) = self.get(shard) else {
-            if early.len() < limits::MAX_SHARDS as usize || early.contains_key(&shard) {
+            if early.len() < rules::MAX_SHARDS as usize || early.contains_key(&shard) {
                 early.entry(shard).or_insert_with(|| ShardFeeds::new(shard)).wait(topic, waiter);
             }
             return None;

@@ -2,7 +2,7 @@
 
 use std::{thread::available_parallelism, time::Duration};
 
-use stentor_engine::rate::{Cost, Meter};
+use stentor_engine::{meta::rates::Meter, rate::Cost};
 use stentor_proto::{
     ids::{AppId, UserId},
     reason::Reason,

@@ -16,10 +16,13 @@ use crate::{
     command,
     effect::{Applied, Effect, Outcome},
     key::{Entity, RowKey},
-    limits, operation,
+    operation,
     rows::{NotLoaded, Rows},
     rules::Rules,
 };
+
+/// The allocation size of the arena for event records: about one bundle's records.
+pub const RECORD_ARENA_BYTES: usize = 64 * 1024;
 
 /// The newest apply level that this build supports; it also supports all lower ones. The cluster decides which one is
 /// active (`upgrade`). Levels up to 6 are released and never change; `docs/internals/storage.md` lists what each adds.
@@ -184,7 +187,7 @@ impl<R: Rows> Txn<'_, R> {
     pub(crate) fn append(&mut self, entity: &Entity, header: &EventHeader, (body, crc): (&[u8], u32)) -> usize {
         let bytes = stentor_proto::record::PREFIX_BYTES + header.encoded_len() + body.len();
         if self.records.capacity() - self.records.len() < bytes {
-            self.records.reserve(bytes.max(limits::RECORD_ARENA_BYTES));
+            self.records.reserve(bytes.max(RECORD_ARENA_BYTES));
         }
         let body_crc = if body.is_empty() { 0 } else { crc };
         stentor_proto::record::encode(header, body, self.command.key_crc, body_crc, self.records);

@@ -3,7 +3,7 @@
 //! Shards never merge, so each rule ends. A split for size or load leaves both sides a quarter of the threshold, which
 //! one large or busy conversation cannot give. Samples are of slot ranges, not of shards: none outlives a split.
 
-pub(crate) mod settings;
+mod settings;
 #[cfg(test)]
 mod tests;
 
@@ -14,7 +14,7 @@ use stentor_proto::{
     internal::{ShardPlacement, SlotUsage, Split},
 };
 
-pub use self::settings::{Settings, check_change, put_auto_split};
+pub use self::settings::{Settings, check_change};
 use crate::split;
 
 /// A shard is measured in so many parts, and is split between two of them.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use stentor_proto::bundle;
 
-use crate::limits;
+use crate::{command, limits};
 
 /// Whether a command may join the open bundle.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -43,7 +43,7 @@ pub struct Batch {
 impl Batch {
     /// Whether a command of this encoded length may join.
     pub fn admit(&self, close_bytes: usize, command_bytes: usize) -> Admit {
-        if command_bytes > limits::MAX_COMMAND_BYTES {
+        if command_bytes > command::MAX_COMMAND_BYTES {
             return Admit::TooLarge;
         }
         let full = self.count >= bundle::MAX_COMMANDS || self.bytes + 4 + command_bytes > close_bytes;
@@ -173,8 +173,8 @@ mod tests {
         assert_eq!(batch.close(CLOSE_BYTES, NOW, false, 1), Close::Now);
         assert_eq!(batch.admit(CLOSE_BYTES, 1), Admit::CloseFirst);
         batch.closed();
-        assert_eq!(batch.admit(CLOSE_BYTES, limits::MAX_COMMAND_BYTES), Admit::Join);
-        assert_eq!(batch.admit(CLOSE_BYTES, limits::MAX_COMMAND_BYTES + 1), Admit::TooLarge);
+        assert_eq!(batch.admit(CLOSE_BYTES, command::MAX_COMMAND_BYTES), Admit::Join);
+        assert_eq!(batch.admit(CLOSE_BYTES, command::MAX_COMMAND_BYTES + 1), Admit::TooLarge);
     }
 
     proptest! {

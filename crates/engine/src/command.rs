@@ -2,16 +2,15 @@
 
 use bytes::Bytes;
 use stentor_proto::{
-    Message,
+    Message, bundle,
     ids::{AppId, ApplyLevel, ClientId, DeviceId, Slot, UserId, key_crc},
-    internal::{Actor, ClientKey, Command, command::Op},
+    internal::{Actor, ClientKey, Command, change_participant::Change, command::Op},
     reason::Reason,
-    v1::Refusal,
+    v1::{Refusal, Relation},
 };
 
 use crate::{
     apply::LEVEL,
-    limits,
     operation::{self, Scope},
     rules::Rules,
 };
@@ -62,6 +61,7 @@ pub use crate::{
         note_backup::note_backup,
         put_app::put_app,
         put_app_config::{put_app_config, restore_app_config},
+        put_auto_split::put_auto_split,
         put_broker::put_broker,
         put_cluster::put_cluster,
         put_gossip_key::put_gossip_key,
@@ -162,9 +162,12 @@ pub fn check(command: &Command) -> Result<(), Reason> {
     Ok(validate(command)?)
 }
 
+/// Bytes of an encoded command: the largest body with the longest ids, inside a bundle of its own.
+pub const MAX_COMMAND_BYTES: usize = bundle::MAX_BYTES - bundle::PREFIX_BYTES - bundle::TIME_BYTES - 4;
+
 /// As [`check`], with a refusal for the caller that names the field.
 pub fn validate(command: &Command) -> Result<(), Refusal> {
-    Reason::BodyTooLarge.at_most("request", command.encoded_len(), limits::MAX_COMMAND_BYTES, "bytes")?;
+    Reason::BodyTooLarge.at_most("request", command.encoded_len(), MAX_COMMAND_BYTES, "bytes")?;
     checksums(command).map_err(|_| Reason::Damaged)?;
     let rules = Rules::at(LEVEL);
     operation::check(command, rules)?;
@@ -185,4 +188,65 @@ pub(crate) fn checksums(command: &Command) -> Result<(), &'static str> {
 pub(crate) fn text(id: &[u8]) -> &str {
     // Checked ids are UTF-8; an unchecked one would be the empty id, which no row has.
     std::str::from_utf8(id).unwrap_or_default()
+}
+
+/// Whether a command adds content, and is therefore refused when a replica is low on space. Deletions, moderation,
+/// sessions, cursors, the completion of accepted work and all changes of the cluster are not.
+pub fn adds_data(command: &Command) -> bool {
+    match &command.op {
+        Some(
+            Op::Create(_) | Op::Send(_) | Op::SendRun(_) | Op::Restore(_) | Op::RestoreUser(_) | Op::UpdateProfile(_),
+        ) => true,
+        Some(Op::Relate(relate)) if !relate.user.is_empty() => false,
+        Some(Op::Relate(relate)) => !matches!(
+            relate.relation(),
+            Relation::Deleted | Relation::ReactionRemoved | Relation::Unpinned | Relation::PollEnded
+        ),
+        Some(Op::ChangeParticipant(change)) => change.change() == Change::Add,
+        Some(Op::ChangeDetails(change)) => change.details.as_ref().is_none_or(|it| it.retention_ms.is_none()),
+        Some(Op::CreateFile(_) | Op::AppendImported(_) | Op::CommitGroup(_) | Op::Annotate(_) | Op::PutCopies(_)) => {
+            true
+        }
+        Some(Op::ChangePayment(payment)) => {
+            matches!(payment.step, Some(stentor_proto::internal::change_payment::Step::Begin(_)))
+        }
+        Some(Op::ChangeCall(call)) => {
+            matches!(call.change, Some(stentor_proto::internal::change_call::Change::Start(_)))
+        }
+        Some(Op::ChangeKeys(keys)) => keys.change.as_ref().is_some_and(crate::user::keys::adds_data),
+        Some(Op::FileReport(_) | Op::RestoreLedger(_)) => true,
+        Some(Op::Schedule(schedule)) => !schedule.cancel,
+        Some(Op::ChangeLink(link)) => !link.revoke,
+        Some(Op::Join(join)) => !join.refuse,
+        Some(Op::ChangeInvitation(change)) => change.accept,
+        Some(Op::ChangeContact(change)) => crate::user::contact::consents(change.step()),
+        Some(Op::SetView(view)) => view.save != 0 || view.draft.as_ref().is_some_and(|draft| !draft.is_empty()),
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use stentor_proto::{
+        internal::{ChangeDetails, Relate, Schedule},
+        v1::Details,
+    };
+
+    use super::*;
+
+    #[test]
+    fn only_what_adds_content_is_refused() {
+        let adds = |op| adds_data(&Command { op: Some(op), ..Command::default() });
+        let relate = |relation: Relation| Op::Relate(Relate { relation: relation as i32, ..Relate::default() });
+        let details = |retention_ms| {
+            let details = Some(Details { retention_ms, ..Details::default() });
+            Op::ChangeDetails(ChangeDetails { details, ..ChangeDetails::default() })
+        };
+        let schedule = |cancel| Op::Schedule(Schedule { cancel, ..Schedule::default() });
+        let refused = [Op::SendRun(<_>::default()), Op::Restore(<_>::default()), relate(Relation::Edit)];
+        assert!(refused.into_iter().chain([details(None), schedule(false)]).all(adds));
+        assert!(![Op::ChangeFeed(<_>::default()), Op::TrimFeed(<_>::default())].into_iter().any(adds));
+        let taken = [Op::Expire(<_>::default()), Op::Forget(<_>::default()), Op::OpenSession(<_>::default())];
+        assert!(!taken.into_iter().chain([relate(Relation::Deleted), details(Some(9_000)), schedule(true)]).any(adds));
+    }
 }

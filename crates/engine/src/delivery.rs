@@ -20,7 +20,7 @@ use stentor_proto::{
     v1::{AccessChange, EventHeader, EventKind, Item, Relation, item},
 };
 
-use crate::access::screen::{Restricted, body};
+use crate::access::screen::{Restricted, body, header};
 
 /// What to do with what was just put in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -325,14 +325,6 @@ pub enum BadRun {
     /// An item that is neither a record nor a hidden stretch.
     #[error("an item is empty")]
     Empty,
-}
-
-/// A record's header; its ids share the record's memory.
-pub fn header(record: &Bytes) -> Result<EventHeader, BadRecord> {
-    record::len(record)?;
-    let Some((len, _)) = record.split_first_chunk::<4>() else { return Err(BadRecord::Truncated) };
-    let end = record::PREFIX_BYTES + u32::from_le_bytes(*len) as usize;
-    EventHeader::decode(record.slice(record::PREFIX_BYTES..end)).map_err(|_| BadRecord::Header)
 }
 
 /// Reads a page for `user`: checks that it is dense and looks for his removal.

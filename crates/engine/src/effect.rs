@@ -9,7 +9,7 @@ use stentor_proto::{
     v1,
 };
 
-use crate::{limits, rights::Denied};
+use crate::{apply::LEVEL, rights::Denied, rules::Rules};
 
 /// The result of one command.
 #[derive(Debug, Clone, PartialEq)]
@@ -151,7 +151,7 @@ impl Outcome {
         for span in &outcomes.spans {
             let first = span.outcome.as_ref().map_or_else(|| Self::refused(Reason::Internal), Self::from_proto);
             for further in 0..=u64::from(span.more) {
-                if all.len() >= limits::RUN_SENDS {
+                if all.len() >= Rules::at(LEVEL).run_sends {
                     return None;
                 }
                 let mut next = first.clone();

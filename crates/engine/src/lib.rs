@@ -72,6 +72,7 @@ cfg_if::cfg_if! {
         pub mod usage;
         pub mod user;
         pub mod webhook;
+        mod within_rules;
         pub mod workers;
     }
 }

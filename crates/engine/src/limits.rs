@@ -1,8 +1,6 @@
 //! Tuning values and resource limits of a node. Exceeding a limit causes a typed refusal or back-pressure, never the
 //! loss of acknowledged data. Nothing here may affect `apply`; its limits are in `rules`.
 
-use stentor_proto::bundle;
-
 use crate::rate::Rate;
 
 // Sessions at a gateway.
@@ -147,8 +145,6 @@ pub const CLUSTER_ID_BYTES: usize = 128;
 pub const MAX_BODY_BYTES: usize = stentor_proto::record::MAX_BODY_BYTES;
 /// The default body limit on all transports. It fits in a default frame with its ids, so that every device can read it.
 pub const DEFAULT_MAX_BODY_BYTES: usize = 60 * 1024;
-/// Bytes of an encoded command: the largest body with the longest ids, inside a bundle of its own.
-pub const MAX_COMMAND_BYTES: usize = bundle::MAX_BYTES - bundle::PREFIX_BYTES - bundle::TIME_BYTES - 4;
 /// Sends per run. Two runs fill a connection's window.
 pub const RUN_SENDS: usize = 128;
 /// Bytes of bodies after which a run closes: a few of them fill a bundle.
@@ -174,8 +170,6 @@ pub const LINGER: std::time::Duration = std::time::Duration::from_millis(2);
 pub const LINGER_PER_BUNDLE: std::time::Duration = std::time::Duration::from_micros(500);
 /// Its upper bound.
 pub const LINGER_MOST: std::time::Duration = std::time::Duration::from_millis(50);
-/// The allocation size of the arena for event records: about one bundle's records.
-pub const RECORD_ARENA_BYTES: usize = 64 * 1024;
 
 // Exactly once.
 
@@ -185,8 +179,6 @@ pub const MAX_OPEN_SENDS: u64 = 1_024;
 
 // The meta shard.
 
-/// Shards of a cluster, excluding the meta shard.
-pub const MAX_SHARDS: u32 = 4_096;
 /// The default number of data shards of a new cluster. Few shards share log entries, and splits add more.
 pub const SHARDS: u32 = 3 * SHARDS_PER_BROKER;
 /// The default number of shards per broker that a cluster keeps when brokers are added.

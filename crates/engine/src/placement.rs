@@ -14,7 +14,7 @@ use stentor_proto::{
 };
 use thiserror::Error;
 
-use crate::limits;
+use crate::rules;
 
 /// A placement that cannot be used: whoever made it is at fault; nothing changed.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -45,7 +45,7 @@ pub enum PlanError {
         replicas: usize,
     },
     /// No shards, or more than a cluster may have.
-    #[error("a cluster has 1 to {max} shards, not {0}", max = limits::MAX_SHARDS)]
+    #[error("a cluster has 1 to {max} shards, not {0}", max = rules::MAX_SHARDS)]
     Shards(u32),
 }
 
@@ -193,7 +193,7 @@ fn replicas(placement: &ShardPlacement) -> Result<Vec<ReplicaId>, BadPlacement> 
 /// # Errors
 /// See [`PlanError`].
 pub fn plan(brokers: &[ReplicaId], shards: u32, replication: usize) -> Result<Vec<ShardPlacement>, PlanError> {
-    if shards == 0 || shards > limits::MAX_SHARDS {
+    if shards == 0 || shards > rules::MAX_SHARDS {
         return Err(PlanError::Shards(shards));
     }
     if replication == 0 || brokers.len() < replication {
@@ -258,7 +258,7 @@ mod tests {
     fn plans_are_even_in_replicas_and_leaders() {
         for count in 3..=9 {
             let brokers = brokers(count);
-            for shards in (1..=130).chain([1_000, limits::MAX_SHARDS]) {
+            for shards in (1..=130).chain([1_000, rules::MAX_SHARDS]) {
                 let map = SlotMap::new(PlacementVersion(1), &plan(&brokers, shards, 3).unwrap()).unwrap();
                 let data = || map.shards().filter(|(id, _)| *id != META_SHARD).map(|(_, s)| &s.replicas);
                 let held = brokers.iter().map(|b| data().filter(|r| r.contains(b)).count());

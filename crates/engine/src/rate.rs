@@ -7,7 +7,7 @@ cfg_if::cfg_if! {
         mod terms;
 
         pub use limiter::{Class, Connection, Layer, Limited, Limiter, Payer};
-        pub use terms::{Cost, Meter, Rates, Terms, check_config};
+        pub use terms::{Cost, Rates, Terms};
     }
 }
 

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 
 use stentor_proto::ids::ApplyLevel;
 
-use crate::{fields, limits, planner::META_REPLICAS};
+use crate::fields;
 
 /// The limits at one apply level.
 #[derive(Debug, PartialEq, Eq)]
@@ -85,8 +85,11 @@ pub struct Rules {
     pub revocations: usize,
 }
 
+/// Shards of a cluster, excluding the meta shard. Frozen, since `Split` checks it.
+pub const MAX_SHARDS: u32 = 4_096;
+
 /// Levels 1 to 3. Frozen.
-const FIRST: Rules = Rules {
+pub const FIRST: Rules = Rules {
     body_bytes: 1024 * 1024,
     content_type_bytes: 128,
     bytes_with_buttons: fields::SMALL_BYTES_WITH_BUTTONS,
@@ -115,7 +118,7 @@ const FIRST: Rules = Rules {
     cursors: 1_000_000,
     status_bytes: 560,
     superseded_nonces: 16,
-    shards: 4_096,
+    shards: MAX_SHARDS,
     replicas: 7,
     signing_keys: 16,
     key_pem_bytes: 2 * 1024,
@@ -167,18 +170,6 @@ impl Rules {
         }
     }
 }
-
-// What nodes make must be acceptable at every level.
-const _: () = {
-    assert!(limits::RUN_SENDS <= FIRST.run_sends);
-    assert!(limits::TASK_WINDOW <= FIRST.outbox_done_items);
-    assert!(limits::CURSOR_MOVES_PER_COMMAND <= FIRST.cursor_moves);
-    assert!(limits::SESSION_NONCE_BYTES == FIRST.nonce_bytes);
-    assert!(limits::MAX_OPEN_SENDS <= FIRST.open_sends);
-    assert!(limits::MAX_SHARDS <= FIRST.shards);
-    assert!(META_REPLICAS <= FIRST.replicas);
-    assert!(limits::MAX_BODY_BYTES <= FIRST.body_bytes);
-};
 
 #[cfg(test)]
 mod tests {

@@ -1,10 +1,5 @@
-//! Divides a broker's free disk space between new data, the databases' own work and a reserve for the next start, and
-//! says which commands are refused when space is low.
-
-use stentor_proto::{
-    internal::{Command, change_participant::Change, command::Op},
-    v1::Relation,
-};
+//! Divides a broker's free disk space between new data, the databases' own work and a reserve for the next start.
+//! While space is low, a broker refuses the commands that `command::adds_data` names.
 
 /// The reserve grows and shrinks in steps of this size.
 pub const RESERVE_STEP_BYTES: u64 = 4 << 20;
@@ -102,48 +97,9 @@ impl Budget {
     }
 }
 
-/// Whether a command adds content, and is therefore refused when a replica is low on space. Deletions, moderation,
-/// sessions, cursors, the completion of accepted work and all changes of the cluster are not.
-pub fn adds_data(command: &Command) -> bool {
-    match &command.op {
-        Some(
-            Op::Create(_) | Op::Send(_) | Op::SendRun(_) | Op::Restore(_) | Op::RestoreUser(_) | Op::UpdateProfile(_),
-        ) => true,
-        Some(Op::Relate(relate)) if !relate.user.is_empty() => false,
-        Some(Op::Relate(relate)) => !matches!(
-            relate.relation(),
-            Relation::Deleted | Relation::ReactionRemoved | Relation::Unpinned | Relation::PollEnded
-        ),
-        Some(Op::ChangeParticipant(change)) => change.change() == Change::Add,
-        Some(Op::ChangeDetails(change)) => change.details.as_ref().is_none_or(|it| it.retention_ms.is_none()),
-        Some(Op::CreateFile(_) | Op::AppendImported(_) | Op::CommitGroup(_) | Op::Annotate(_) | Op::PutCopies(_)) => {
-            true
-        }
-        Some(Op::ChangePayment(payment)) => {
-            matches!(payment.step, Some(stentor_proto::internal::change_payment::Step::Begin(_)))
-        }
-        Some(Op::ChangeCall(call)) => {
-            matches!(call.change, Some(stentor_proto::internal::change_call::Change::Start(_)))
-        }
-        Some(Op::ChangeKeys(keys)) => keys.change.as_ref().is_some_and(crate::user::keys::adds_data),
-        Some(Op::FileReport(_) | Op::RestoreLedger(_)) => true,
-        Some(Op::Schedule(schedule)) => !schedule.cancel,
-        Some(Op::ChangeLink(link)) => !link.revoke,
-        Some(Op::Join(join)) => !join.refuse,
-        Some(Op::ChangeInvitation(change)) => change.accept,
-        Some(Op::ChangeContact(change)) => crate::user::contact::consents(change.step()),
-        Some(Op::SetView(view)) => view.save != 0 || view.draft.as_ref().is_some_and(|draft| !draft.is_empty()),
-        _ => false,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use stentor_proto::{
-        internal::{ChangeDetails, Relate, Schedule},
-        v1::Details,
-    };
 
     use super::*;
 
@@ -189,22 +145,6 @@ mod tests {
         assert_eq!(budget.log_memtable(256 * MIB, 256 * MIB), 4 * MIB);
         let enlarged = Budget::of(&disk(40 << 30, 0), true);
         assert_eq!((0..9).fold(4 * MIB, |now, _| enlarged.log_memtable(now, 200 * MIB)), 200 * MIB);
-    }
-
-    #[test]
-    fn only_what_adds_content_is_refused() {
-        let adds = |op| adds_data(&Command { op: Some(op), ..Command::default() });
-        let relate = |relation: Relation| Op::Relate(Relate { relation: relation as i32, ..Relate::default() });
-        let details = |retention_ms| {
-            let details = Some(Details { retention_ms, ..Details::default() });
-            Op::ChangeDetails(ChangeDetails { details, ..ChangeDetails::default() })
-        };
-        let schedule = |cancel| Op::Schedule(Schedule { cancel, ..Schedule::default() });
-        let refused = [Op::SendRun(<_>::default()), Op::Restore(<_>::default()), relate(Relation::Edit)];
-        assert!(refused.into_iter().chain([details(None), schedule(false)]).all(adds));
-        assert!(![Op::ChangeFeed(<_>::default()), Op::TrimFeed(<_>::default())].into_iter().any(adds));
-        let taken = [Op::Expire(<_>::default()), Op::Forget(<_>::default()), Op::OpenSession(<_>::default())];
-        assert!(!taken.into_iter().chain([relate(Relation::Deleted), details(Some(9_000)), schedule(true)]).any(adds));
     }
 
     proptest! {

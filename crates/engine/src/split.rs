@@ -25,11 +25,10 @@ use crate::{
     apply::Txn,
     command,
     effect::Outcome,
-    limits,
     meta::placement_key,
     operation::{Operation, Scope, Stop},
     rows::Rows,
-    rules::{LEVEL_5, Rules},
+    rules::{self, LEVEL_5, Rules},
     state,
 };
 
@@ -56,8 +55,8 @@ pub fn begin(shards: &[ShardPlacement], shard: ShardId) -> Result<Vec<ShardPlace
     if placed.end_slot.saturating_sub(placed.first_slot) < 2 {
         return Err(Reason::CannotSplit.with(format!("shard {shard} has a single slot")));
     }
-    if child > limits::MAX_SHARDS {
-        return Err(Reason::CannotSplit.with(format!("the cluster has the most shards, {}", limits::MAX_SHARDS)));
+    if child > rules::MAX_SHARDS {
+        return Err(Reason::CannotSplit.with(format!("the cluster has the most shards, {}", rules::MAX_SHARDS)));
     }
     placed.split = Some(Split { child, slot: placed.first_slot.midpoint(placed.end_slot) });
     Ok(shards)
@@ -146,7 +145,7 @@ pub fn next_step(placed: &ShardPlacement, state: &State<'_>) -> Option<Step> {
 }
 
 fn is_valid(split: &Split) -> bool {
-    (1..u32::from(SLOTS)).contains(&split.slot) && split.child <= limits::MAX_SHARDS
+    (1..u32::from(SLOTS)).contains(&split.slot) && split.child <= rules::MAX_SHARDS
 }
 
 impl Operation for Split {
@@ -247,7 +246,7 @@ mod tests {
         assert_eq!([1, 2].map(|shard| both[shard].split.unwrap().child), [4, 3]);
         let outcome = apply(&mut MemoryRows::default(), ApplyLevel(4), &command::put_placement(both, 0));
         assert_eq!(outcome, Outcome::refused(Reason::Malformed));
-        assert_eq!(Reason::from(begin(&started(limits::MAX_SHARDS), ShardId(1)).unwrap_err()), Reason::CannotSplit);
+        assert_eq!(Reason::from(begin(&started(rules::MAX_SHARDS), ShardId(1)).unwrap_err()), Reason::CannotSplit);
     }
 
     #[test]

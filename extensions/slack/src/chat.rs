@@ -4,12 +4,7 @@
 use std::collections::BTreeMap;
 
 use stentor_api::{Budget, Handlers, queue_owner};
-use stentor_engine::{
-    bot::methods,
-    limits,
-    rate::{Cost, Meter},
-    text::Text,
-};
+use stentor_engine::{bot::methods, limits, meta::rates::Meter, rate::Cost, text::Text};
 use stentor_proto::{
     method::{Method, conversations, messages},
     reason::Reason,

@@ -8,7 +8,8 @@ use stentor_api::{Budget, Handlers, queue_owner};
 use stentor_engine::{
     bot::{audience, numbers::other_user, scope},
     limits,
-    rate::{Cost, Meter},
+    meta::rates::Meter,
+    rate::Cost,
     text::Text,
 };
 use stentor_gateway::extension::BotFiles;

@@ -7,9 +7,8 @@ use std::{
 
 use parking_lot::Mutex;
 use stentor_engine::{
-    limits,
     placement::{ShardInfo, SlotMap},
-    slots, upgrade,
+    rules, slots, upgrade,
 };
 use stentor_proto::{
     ids::{BrokerId, ShardId, Slot},
@@ -170,7 +169,7 @@ impl Core {
             if view.shards.contains_key(&id) {
                 continue;
             }
-            if view.places.len() >= limits::MAX_SHARDS as usize {
+            if view.places.len() >= rules::MAX_SHARDS as usize {
                 return Err("too many shards came and went".into());
             }
             let shard = Arc::new(Mutex::new(Shard::new(
@@ -318,7 +317,7 @@ mod tests {
     fn the_largest_cluster_has_room() {
         let core = core();
         let brokers: Vec<_> = (1..=3).map(|broker| ReplicaId::from_u64(broker << 32 | 1)).collect();
-        let shards = plan(&brokers, limits::MAX_SHARDS, 3).unwrap();
+        let shards = plan(&brokers, rules::MAX_SHARDS, 3).unwrap();
         let view = PlacementView { cluster_id: "c".into(), version: 1, shards, ..Default::default() };
         place(&core, view.clone());
         assert!(*core.placed.borrow());

@@ -6,7 +6,10 @@ use std::ops::Range;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use http::{Method, StatusCode};
 use stentor_api::Budget;
-use stentor_engine::rate::{Class, Cost, Meter, Payer};
+use stentor_engine::{
+    meta::rates::Meter,
+    rate::{Class, Cost, Payer},
+};
 use stentor_files::inspect::thumbnail_type;
 use stentor_proto::{
     reason::Reason,

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use stentor_api::Budget;
 use stentor_engine::{
     limits,
-    rate::{Class, Connection, Cost, Layer, Meter, Payer},
+    meta::rates::Meter,
+    rate::{Class, Connection, Cost, Layer, Payer},
     session::server::HeldBack,
 };
 use stentor_proto::{ids::ShardId, reason::Reason, v1::Refusal};

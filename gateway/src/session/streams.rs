@@ -4,12 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use hashbrown::HashMap;
-use stentor_engine::{
-    delivery::Delivery,
-    limits,
-    rate::{Cost, Meter},
-    session::listing::Listing,
-};
+use stentor_engine::{delivery::Delivery, limits, meta::rates::Meter, rate::Cost, session::listing::Listing};
 use stentor_proto::{
     ids::{ConversationId, Seq, ShardId},
     internal,

@@ -4,7 +4,7 @@
 use std::sync::{Arc, atomic::Ordering::Relaxed};
 
 use stentor_engine::{
-    delivery::header,
+    access::screen::header,
     limits,
     live::{pending::Pending, viewers::Reporter},
     slots,

@@ -1,6 +1,6 @@
 //! Tests requests on a device's connection: each is routed to its shard and answered with its id.
 
-use stentor_engine::session::{client::credit_cost, frames::stretch};
+use stentor_engine::{access::screen::stretch, session::client::credit_cost};
 use stentor_proto::{
     Message,
     ids::Seq,

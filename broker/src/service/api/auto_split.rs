@@ -1,7 +1,8 @@
 //! Reads and changes the settings of automatic splits. Both run on the leader of the meta shard.
 
 use stentor_engine::{
-    auto_split::{Settings, check_change, put_auto_split},
+    auto_split::{Settings, check_change},
+    command::put_auto_split,
     meta::cluster_key,
     rows::Row,
 };

@@ -104,5 +104,5 @@ pub(crate) struct SizeArgs {
 }
 
 fn region(name: &str) -> Result<String, &'static str> {
-    stentor_engine::regions::check_name(name).map(|()| name.to_owned())
+    stentor_engine::meta::regions::check_name(name).map(|()| name.to_owned())
 }

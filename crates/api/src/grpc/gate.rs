@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use stentor_engine::rate::{Cost, Meter};
+use stentor_engine::{meta::rates::Meter, rate::Cost};
 use stentor_proto::{
     method::{Method, bots, feed, gateways},
     reason::Reason,

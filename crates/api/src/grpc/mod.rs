@@ -15,7 +15,7 @@ use std::{
 };
 
 use futures_util::{Stream, StreamExt, future::BoxFuture, stream};
-use stentor_engine::rate::{Cost, Meter};
+use stentor_engine::{meta::rates::Meter, rate::Cost};
 use stentor_proto::{
     Bytes,
     method::{

@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
-use stentor_engine::rate::{Class, Cost, Limited, Meter, Payer};
+use stentor_engine::{
+    meta::rates::Meter,
+    rate::{Class, Cost, Limited, Payer},
+};
 use stentor_proto::{
     Message,
     ids::{AppId, UserId},

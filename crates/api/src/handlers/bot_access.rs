@@ -4,7 +4,8 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use stentor_engine::{
     bot::{delivery::MAX_CONNECTIONS, methods, registry, scope},
     limits,
-    rate::{Class, Cost, Meter, Payer},
+    meta::rates::Meter,
+    rate::{Class, Cost, Payer},
 };
 use stentor_proto::{
     Bytes, Message,

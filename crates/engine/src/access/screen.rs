@@ -8,11 +8,12 @@ use stentor_proto::{
     Bytes, Message,
     ids::Seq,
     record::{self, BadRecord},
-    v1::{AccessChange, Erasure, EventHeader, EventKind, HiddenReason, Item, Relation, Restriction, Role, item},
+    v1::{
+        AccessChange, Erasure, EventHeader, EventKind, Hidden, HiddenReason, Item, Relation, Restriction, Role, item,
+    },
 };
 
 use super::{View, sight::Sight};
-use crate::{delivery::header, session::frames::stretch};
 
 /// Who may get an event, besides its sender and its subject.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -261,4 +262,18 @@ fn trim(covers: impl Fn(u64) -> bool, record: &Bytes) -> Result<Option<Bytes>, B
     let Some((from_seq, about_seq)) = erasure.span() else { return Ok(None) };
     let header = EventHeader { from_seq, about_seq, ..header(record)? };
     Ok(Some(record::again(record, &header, &erasure.encode_to_vec())?.into()))
+}
+
+/// A record's header; its ids share the record's memory.
+pub fn header(record: &Bytes) -> Result<EventHeader, BadRecord> {
+    record::len(record)?;
+    let Some((len, _)) = record.split_first_chunk::<4>() else { return Err(BadRecord::Truncated) };
+    let end = record::PREFIX_BYTES + u32::from_le_bytes(*len) as usize;
+    EventHeader::decode(record.slice(record::PREFIX_BYTES..end)).map_err(|_| BadRecord::Header)
+}
+
+/// Stands for events that a device cannot get.
+pub fn stretch(first: Seq, last: Seq) -> Item {
+    let hidden = Hidden { from: first.0, to: last.0, reason: HiddenReason::NotForYou.into() };
+    Item { item: Some(item::Item::Hidden(hidden)) }
 }

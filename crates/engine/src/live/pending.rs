@@ -10,7 +10,7 @@ use stentor_proto::{
     v1::{EventKind, Item, item},
 };
 
-use crate::delivery::header;
+use crate::access::screen::header;
 
 /// The shortest time between two frames of a live room.
 pub const FRAME_INTERVAL_MS: u64 = 250;
@@ -96,7 +96,7 @@ mod tests {
     use stentor_proto::{record, v1::EventHeader};
 
     use super::*;
-    use crate::session::frames::stretch;
+    use crate::access::screen::stretch;
 
     fn event(seq: u64, kind: EventKind, bytes: usize) -> Bytes {
         let mut out = Vec::new();

@@ -48,7 +48,7 @@ impl Operation for PutAppConfig {
 
     fn check(&self, _: &Command, _: &Rules) -> Result<(), Refusal> {
         id(AppId::check(&self.app))?;
-        self.config.as_deref().map_or(Ok(()), crate::rate::check_config)?;
+        self.config.as_deref().map_or(Ok(()), crate::meta::rates::check_config)?;
         let bytes = self.config.as_ref().map_or(0, |config| config.encoded_len());
         Reason::Malformed.at_most("config", bytes, MAX_CONFIG_BYTES, "bytes")
     }

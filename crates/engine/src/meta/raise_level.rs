@@ -45,7 +45,7 @@ impl Operation for RaiseLevel {
                 cluster.founded_level = self.level;
             }
             if is_new && self.founders > 0 {
-                cluster.auto_split.get_or_insert(crate::auto_split::settings::of_new_cluster(self.founders));
+                cluster.auto_split.get_or_insert(crate::meta::put_auto_split::of_new_cluster(self.founders));
             }
         }
         Ok(Outcome::Done)

@@ -10,12 +10,11 @@ use stentor_proto::{
 };
 
 use super::message::REMINDER;
+use crate::user::push::MAX_LANGUAGE_BYTES;
 
 /// An app's texts, by normalized language tag.
 pub type Translations = BTreeMap<String, PushTexts>;
 
-/// The longest language tag.
-pub const MAX_LANGUAGE_BYTES: usize = 35;
 const MAX_TEXT_BYTES: usize = 200;
 /// Of all languages together.
 const MAX_TOTAL_BYTES: usize = 32 * 1024;

@@ -11,9 +11,9 @@ use stentor_proto::{
 
 use super::{
     Bucket,
-    terms::{Cost, METERS, Meter, Rates, SCALE, Terms},
+    terms::{Cost, METERS, Rates, SCALE, Terms},
 };
-use crate::limits;
+use crate::{limits, meta::rates::Meter};
 
 /// The interval at which callers whose buckets are full again are forgotten.
 const SWEEP_MS: u64 = 5_000;

@@ -10,7 +10,11 @@ use stentor_proto::{
 };
 
 use super::client::credit_cost;
-use crate::{access::screen::body, bot::buttons, delivery::header, limits};
+use crate::{
+    access::screen::{body, header, stretch},
+    bot::buttons,
+    limits,
+};
 
 /// What stands around an event in a frame besides the conversation's id: tags and lengths.
 const AROUND_BYTES: usize = 24;
@@ -18,12 +22,6 @@ const AROUND_BYTES: usize = 24;
 /// The longest frame that a device takes: what every client takes, or more where `Welcome` or its hello says so.
 pub fn longest(hello: &Hello, welcome_bytes: usize) -> usize {
     (hello.max_frame_bytes as usize).min(limits::MAX_CLIENT_FRAME_BYTES).max(welcome_bytes).max(DEFAULT_MAX_BYTES)
-}
-
-/// Stands for events that a device cannot get.
-pub fn stretch(first: Seq, last: Seq) -> Item {
-    let hidden = Hidden { from: first.0, to: last.0, reason: HiddenReason::NotForYou.into() };
-    Item { item: Some(item::Item::Hidden(hidden)) }
 }
 
 /// An item, or what stands for it if no frame of this length has room for it.

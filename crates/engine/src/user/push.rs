@@ -18,12 +18,13 @@ use crate::{
     key::{Entity, Kind, RowKey},
     kinds::RowValue,
     operation::{Operation, Scope, Stop, id},
-    push::texts::MAX_LANGUAGE_BYTES,
     rows::{Row, Rows},
     rules::{LEVEL_5, LEVEL_6, Rules},
     state,
 };
 
+/// The longest language tag.
+pub const MAX_LANGUAGE_BYTES: usize = 35;
 /// Tokens of one user; a further one replaces the oldest. These limits are frozen: other values need a new apply level.
 pub const MAX_TOKENS: usize = 16;
 /// Devices of one user that have preferences of their own.

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use stentor_engine::{
     bot::{delivery::MAX_CONNECTIONS, methods, scope},
-    rate::Meter,
+    meta::rates::Meter,
     text::prefix,
 };
 use stentor_proto::{

@@ -9,7 +9,7 @@ use stentor_engine::{
         buttons::{self, MENU},
         scope,
     },
-    rate::Meter,
+    meta::rates::Meter,
     text::prefix,
 };
 use stentor_proto::{

@@ -298,7 +298,7 @@ fn a_full_disk_or_quota_stops_the_archive_and_refills_but_no_removal() {
     let refill = with_packages(signed(1), 1, 1);
     let replacement = PublishKeysRequest { expect_user_key: filled(2, 32), ..refill.clone() };
     let changes = [put(1), publish(refill), put(0), publish(replacement), Change::Revoke(KeyRevocation::default())];
-    let adds = changes.map(|it| crate::space::adds_data(&change(&app(), &ann_id(), it)));
+    let adds = changes.map(|it| crate::command::adds_data(&change(&app(), &ann_id(), it)));
     assert_eq!(adds, [true, true, false, false, false]);
 }
 

@@ -203,7 +203,7 @@ fn bad_requests_are_refused() {
 #[test]
 fn a_full_disk_refuses_new_calls_but_lets_running_ones_go_on() {
     let id = Chat::group().id;
-    let adds_data = |change| crate::space::adds_data(&command(&app(), &id, actor("ann"), None, change));
+    let adds_data = |change| crate::command::adds_data(&command(&app(), &id, actor("ann"), None, change));
     let steps =
         [Change::Start(StartCall::default()), Change::Renew(RenewCall::default()), Change::End(EndCall::default())];
     assert_eq!(steps.map(adds_data), [true, false, false]);
