@@ -23,7 +23,7 @@ use stentor_proto::{
     internal::Command,
     record,
 };
-use stentor_raft_store::wire;
+use stentor_raft_store::log::wire;
 use stentor_transport::rtc::fuzz::stun;
 
 use self::parsers::{

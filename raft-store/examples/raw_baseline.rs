@@ -9,7 +9,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let dir = PathBuf::from(next()?).join("raw");
     let (value_bytes, batch) = (next()?.parse()?, next()?.parse()?);
     let (warm_up, measured) = (seconds(&next()?)?, seconds(&next()?)?);
-    let measured = stentor_raft_store::baseline::write(&dir, value_bytes, batch, (warm_up, measured))?;
+    let measured = stentor_raft_store::log::baseline::write(&dir, value_bytes, batch, (warm_up, measured))?;
     let mut batch_us = String::new();
     for (n, took) in measured.batches.iter().enumerate() {
         write!(batch_us, "{}{}", if n == 0 { "" } else { "," }, took.as_micros())?;

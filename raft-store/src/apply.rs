@@ -33,9 +33,11 @@ use tokio::{
 };
 
 use crate::{
-    cache::Map,
-    exec::{Exec, Worker},
-    loader::{LoadRequest, Loader},
+    cache::{
+        Map,
+        loader::{LoadRequest, Loader},
+    },
+    runtime::exec::{Exec, Worker},
     shard::{ShardCore, ShardState},
     store::{ApplyHook, StoreError},
     types::{Answers, RaftLogEntry, RaftLogId, StoredMembership, TypeConfig},

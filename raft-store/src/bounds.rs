@@ -15,9 +15,9 @@ use tokio::sync::watch;
 
 use crate::{
     db::{Db, DbError},
+    log::wal::Op,
     shard::{ShardCore, applied_row},
     store::{Parts, Store, StoreError},
-    wal::Op,
 };
 
 /// One replica's slots, as `apply` sees them.

@@ -1,6 +1,12 @@
 //! A shard's rows in memory, in three layers: dirty, frozen and clean. Only clean rows are evicted. A row is reported
 //! as absent only if the disk cannot have it.
 
+pub(crate) mod changed_meta;
+pub(crate) mod loader;
+pub(crate) mod prefetch;
+pub(crate) mod sieve;
+pub(crate) mod unordered;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Bound,
@@ -19,14 +25,17 @@ use stentor_engine::{
 };
 use stentor_proto::{ids::Seq, internal::Split};
 
+use self::{
+    changed_meta::ChangedMeta,
+    sieve::{ROW_OVERHEAD_BYTES, Sieve},
+};
 use crate::{
     bounds::Bounds,
-    changed_meta::ChangedMeta,
-    conversation_index::{Change, Changes},
-    event_blocks::EventRun,
-    seqs::Seqs,
-    sieve::{ROW_OVERHEAD_BYTES, Sieve},
-    task_index::{Counts, Summary},
+    events::{event_blocks::EventRun, seqs::Seqs},
+    indexes::{
+        conversation_index::{Change, Changes},
+        task_index::{Counts, Summary},
+    },
 };
 
 /// A fixed hasher: nothing iterates where order matters, and keys come from checked commands.

@@ -39,18 +39,19 @@ use tokio::{
 
 use crate::{
     cache::{Drained, Layer},
-    changes, conversation_index,
+    data_dir::quarantine::Quarantine,
     db::{Batch, Db, DbError},
-    erased::Erasing,
-    exec::{Exec, Worker},
-    expired,
-    quarantine::Quarantine,
+    events::{erased::Erasing, expired},
+    indexes::{
+        changes, conversation_index,
+        task_index::{self, Counts},
+    },
+    log::{wal, wire},
+    runtime::exec::{Exec, Worker},
     scrub::Scrubs,
     shard::{ShardCore, Undurable},
     split::Division,
     store::{Failure, StoreConfig, StoreError},
-    task_index::{self, Counts},
-    wal, wire,
 };
 
 /// A cut to write.

@@ -1,7 +1,9 @@
 //! The database interface that this crate needs, implemented by RocksDB and by the simulated disk. Callers decide what
 //! is written and when.
 
+pub(crate) mod framing;
 pub(crate) mod ingest;
+pub(crate) mod options;
 mod usage;
 
 use std::{collections::BTreeSet, fs, io, ops::Deref, sync::atomic::AtomicBool};
@@ -10,9 +12,9 @@ use bytes::Bytes;
 use rocksdb::{Cache, DB, FlushOptions, WriteBatch, WriteOptions};
 use thiserror::Error;
 
-use crate::{
+use self::options::Bottom;
+use crate::disk::{
     memory::table::{Change, MemoryDb, MemoryIter, MemoryView},
-    options::{self, Bottom},
     stall::Operations,
 };
 

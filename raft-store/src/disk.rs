@@ -1,5 +1,8 @@
 //! Opens the databases and the files beside them, on a real or a simulated disk. Callers decide when to sync.
 
+pub mod memory;
+pub(crate) mod stall;
+
 use std::{
     fs::{self, File, OpenOptions, TryLockError},
     io::{self, Read, Write},
@@ -9,15 +12,14 @@ use std::{
 
 use rocksdb::{Cache, DB};
 
+use self::memory::{
+    Life,
+    files::{MemoryFile, MemoryLock},
+};
 use crate::{
-    db::{Db, Instance, Rocks},
-    exec::Exec,
-    framing,
-    memory::{
-        Life,
-        files::{MemoryFile, MemoryLock},
-    },
-    options, space,
+    db::{Db, Instance, Rocks, framing, options},
+    runtime::exec::Exec,
+    space,
     store::{OpenError, StoreConfig},
 };
 

@@ -9,16 +9,18 @@ use stentor_engine::key::RowKey;
 use stentor_proto::{ids::ShardId, internal};
 
 use crate::{
-    bounds, changes, conversation_index,
+    bounds,
     db::{Db, DbError},
-    install,
-    logkey::{self, LogKind},
+    indexes::{changes, conversation_index, task_index},
+    log::{
+        logkey::{self, LogKind},
+        wal::Op,
+        wire,
+    },
     shard::{self, applied_row},
+    snapshot::install,
     store::{Store, StoreError},
-    task_index,
     types::RaftLogId,
-    wal::Op,
-    wire,
 };
 
 /// How far a replica's log was when it was given up last.

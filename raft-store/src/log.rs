@@ -1,6 +1,13 @@
 //! One shard's Raft log for openraft: an in-memory tail in front of the log database. An entry is reported as flushed
 //! only after the WAL thread has fsynced it.
 
+pub mod baseline;
+pub(crate) mod logkey;
+pub(crate) mod synced;
+pub(crate) mod tail;
+pub(crate) mod wal;
+pub mod wire;
+
 use std::{
     fmt::Debug,
     io,
@@ -22,16 +29,17 @@ use stentor_engine::limits;
 use stentor_proto::{Message, ids::ShardId, internal};
 use tokio::sync::{oneshot, watch};
 
+use self::{
+    logkey::LogKind,
+    tail::{Tail, TailRead},
+    wal::{Op, Queued, Wal},
+};
 use crate::{
     db::{Db, DbError, KeyRange},
-    exec::Exec,
-    logkey::{self, LogKind},
     reader::{ReadError, io_error},
+    runtime::exec::Exec,
     store::{Failure, StoreError},
-    tail::{Tail, TailRead},
     types::{RaftLogEntry, RaftLogId, TypeConfig, Vote},
-    wal::{Op, Queued, Wal},
-    wire,
 };
 
 /// What all handles of one shard's log share.

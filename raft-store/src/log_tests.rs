@@ -6,7 +6,7 @@ use std::future::Future;
 
 use super::*;
 use crate::{
-    memory::MemoryDisk,
+    disk::memory::MemoryDisk,
     store::{ApplyHook, OpenError, Shard, Store, StoreConfig},
 };
 
@@ -169,7 +169,7 @@ fn a_note_that_cannot_be_written_changes_nothing() {
     simulate(async {
         let disk = MemoryDisk::new(1);
         let (store, shard) = with_hole(&disk, 5..7).await;
-        disk.fail_at(1, crate::memory::DiskError::NoSpace);
+        disk.fail_at(1, crate::disk::memory::DiskError::NoSpace);
         assert!(matches!(shard.reader.verify().await, Err(ReadError::Damaged(_))));
         assert!(store.failed().borrow().as_ref().is_some_and(|failure| failure.what.starts_with("DAMAGED: ")));
     });

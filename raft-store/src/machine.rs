@@ -19,13 +19,12 @@ use crate::{
     apply::{ApplyJob, Item, Job},
     cache::Layer,
     checkpoint::WriteJob,
-    install,
+    log::wire,
     shard::ShardCore,
-    snapshot::SnapshotRows,
+    snapshot::{SnapshotRows, install},
     split,
     store::{Parts, StoreError},
     types::{RaftLogId, SnapshotMeta, StoredMembership, TypeConfig},
-    wire,
 };
 
 pub(crate) type Snapshot = openraft::alias::SnapshotOf<TypeConfig, SnapshotRows>;

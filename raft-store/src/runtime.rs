@@ -1,6 +1,9 @@
 //! The async runtime for openraft: tokio with seedable randomness (docs/internals/storage.md, "Simulated disk"). A
 //! seeded thread takes no randomness from the operating system.
 
+pub(crate) mod exec;
+pub(crate) mod pause;
+
 use std::{cell::Cell, convert::Infallible, fmt, future::Future, time::Duration};
 
 use openraft::{AsyncRuntime, OptionalSend};

@@ -24,15 +24,15 @@ use tokio::sync::{Notify, watch};
 
 use crate::{
     bounds::Bounds,
-    cache::Cache,
-    conversation_index,
+    cache::{Cache, prefetch::Prefetch},
     db::{Db, DbError},
-    log::LogCore,
-    prefetch::Prefetch,
-    seqs::Seqs,
-    task_index,
+    events::seqs::Seqs,
+    indexes::{conversation_index, task_index},
+    log::{
+        LogCore,
+        wire::{self, BadWire},
+    },
     types::{RaftLogId, StoredMembership},
-    wire::{self, BadWire},
 };
 
 /// What a checkpoint says beside the rows.

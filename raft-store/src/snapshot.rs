@@ -1,5 +1,7 @@
 //! Reads a shard's rows as a stream of chunks, for another broker or a backup. Both sides verify every row's checksum.
 
+pub(crate) mod install;
+
 use std::{io, sync::Arc};
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -15,15 +17,15 @@ use stentor_proto::{
 };
 use tokio::sync::{mpsc, oneshot};
 
+use self::install::staging::Staged;
 use crate::{
     db::{KeyRange, Snapshot},
-    event_blocks::EventBlock,
-    install::staging::Staged,
+    events::event_blocks::EventBlock,
+    log::wire,
     reader::{ReadError, io_error},
     shard::{self, ShardCore},
     store::Parts as StoreParts,
     types::SnapshotMeta,
-    wire,
 };
 
 /// Whole rows: `[u32 LE key_len][u32 LE value_len][key][value]…`.

@@ -25,9 +25,9 @@ use self::{reclaim::Remains, reserve::Reserve, volume::Volume};
 use crate::{
     db::Db,
     disk::Disk,
+    log::wal::WalStats,
     shard::{Undurable, key_range},
     store::{Store, StoreConfig, StoreError},
-    wal::WalStats,
 };
 
 /// With less free space, a start releases the reserve and preallocates nothing: it may flush two log memtables of 256 MiB.

@@ -4,6 +4,8 @@
 //! That checkpoint is not flushed. The log instead records the child together with the commit of the split, so a start
 //! applies the split again before the child can open (`bounds.rs`).
 
+pub(crate) mod split_step;
+
 use std::{
     ops::Range,
     sync::{Arc, atomic::Ordering::Relaxed},
@@ -23,16 +25,16 @@ use tokio::sync::OwnedRwLockReadGuard;
 use crate::{
     SplitStep,
     cache::Layer,
-    changes,
     checkpoint::WriteJob,
-    conversation_index,
     db::{Batch, Db, DbError},
+    indexes::{
+        changes, conversation_index,
+        task_index::{self, Summary},
+    },
+    log::{wal::Op, wire},
     reader::{self, ReadError, ShardReader},
     shard::{ShardCore, ShardState, key_range},
     store::{Parts, StoreError},
-    task_index::{self, Summary},
-    wal::Op,
-    wire,
 };
 
 /// A child's log begins after this index, so a replica without the child's first state needs a snapshot.

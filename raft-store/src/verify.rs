@@ -18,13 +18,14 @@ use stentor_proto::{
 
 use crate::{
     cache::Map,
-    conversation_index,
     db::{Db, KeyRange, Snapshot},
-    erased::{self, Erased},
-    event_blocks::{EventBlock, EventRun},
+    events::{
+        erased::{self, Erased},
+        event_blocks::{EventBlock, EventRun},
+    },
+    indexes::{conversation_index, task_index},
     reader::{ReadError, io_error},
     shard::{Progress, ShardCore, entity_prefix, key_range},
-    task_index,
     types::RaftLogId,
 };
 

@@ -22,9 +22,10 @@ use stentor_proto::{
     v1::{ConversationKind, Details, Relation, Restriction},
 };
 use stentor_raft_store::{
-    MemoryDisk, StoreConfig, open_in_memory,
+    MemoryDisk, StoreConfig,
+    log::wire::log_id,
+    open_in_memory,
     types::{BundleBytes, RaftLogEntry},
-    wire::log_id,
 };
 
 use crate::{

@@ -16,7 +16,7 @@ use openraft::{
 };
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use stentor_proto::ids::ShardId;
-use stentor_raft_store::{Store, wire::log_id};
+use stentor_raft_store::{Store, log::wire::log_id};
 use support::{Model, Replica, SHARDS, open_quiet, slots_of};
 
 use crate::support;

@@ -12,7 +12,7 @@ use stentor_proto::{
 };
 use stentor_raft_store::{
     ShardReader,
-    directory::{Search, fold},
+    indexes::directory::{Search, fold},
 };
 
 use crate::support::{Place, Replica, SLOTS, received, simulate};

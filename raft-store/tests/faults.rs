@@ -13,8 +13,8 @@ use stentor_proto::{
 };
 use stentor_raft_store::{
     DiskError, Identity, MemoryDisk, OpenError, ReadFault, RowChunk, Shard, Store, StoreError,
+    log::wire::log_id,
     types::{RaftLogEntry, Vote},
-    wire::log_id,
 };
 use support::{Model, Replica, SLOTS, open_twin, simulate};
 

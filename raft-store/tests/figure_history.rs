@@ -13,9 +13,10 @@ use stentor_proto::{
     v1::{ConversationKind, EventKind},
 };
 use stentor_raft_store::{
-    StoreConfig, open,
+    StoreConfig,
+    log::wire::log_id,
+    open,
     types::{BundleBytes, RaftLogEntry},
-    wire::log_id,
 };
 use support::{Quiet, Replica, SLOTS, app};
 

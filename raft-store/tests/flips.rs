@@ -11,7 +11,7 @@ use std::{
 use openraft::{RaftLogReader, storage::RaftLogStorage};
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use stentor_proto::ids::{ReplicaId, ShardId};
-use stentor_raft_store::{OpenError, ReplicaReport, StoreError, types::Vote, wire::log_id};
+use stentor_raft_store::{OpenError, ReplicaReport, StoreError, log::wire::log_id, types::Vote};
 use support::{Quiet, Replica, SLOTS, config, copy, open, open_quiet};
 
 use crate::support;

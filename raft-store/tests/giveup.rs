@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use openraft::{RaftLogReader, storage::RaftLogStorage};
 use stentor_proto::ids::ShardId;
-use stentor_raft_store::{ReadError, Store, StoreError, wire::log_id};
+use stentor_raft_store::{ReadError, Store, StoreError, log::wire::log_id};
 
 use crate::{
     on_both,

@@ -14,8 +14,8 @@ use stentor_proto::{
 };
 use stentor_raft_store::{
     MemoryDisk, Store, StoreError,
+    log::wire::log_id,
     types::{BundleBytes, RaftLogEntry},
-    wire::log_id,
 };
 
 use crate::{

@@ -249,7 +249,7 @@ async fn what_was_removed_after_a_cut_takes_no_place_on_a_page(place: fn() -> Pl
 /// Entries without rows: their conversations would hash to anybody's slots.
 fn blanks(count: u64) -> Vec<RaftLogEntry> {
     let blank = |index| openraft::Entry {
-        log_id: stentor_raft_store::wire::log_id(1, index),
+        log_id: stentor_raft_store::log::wire::log_id(1, index),
         payload: openraft::EntryPayload::Blank,
     };
     (0..count).map(blank).collect()

@@ -9,7 +9,7 @@ use openraft::{
 };
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use stentor_proto::ids::{BrokerId, Incarnation, ShardId};
-use stentor_raft_store::{DiskFaults, Identity, MemoryDisk, OpenError, Store, wire::log_id};
+use stentor_raft_store::{DiskFaults, Identity, MemoryDisk, OpenError, Store, log::wire::log_id};
 use support::{Model, Replica, SLOTS, open_twin, simulate};
 
 use crate::support;

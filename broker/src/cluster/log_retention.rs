@@ -97,7 +97,7 @@ impl LogRetention {
 
 #[cfg(test)]
 mod tests {
-    use stentor_raft_store::wire;
+    use stentor_raft_store::log::wire;
 
     use super::*;
 

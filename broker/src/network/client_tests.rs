@@ -8,8 +8,8 @@ use stentor_proto::{
     internal::{AppendResponse, PeerFrame, append_response::Result as R},
 };
 use stentor_raft_store::{
+    log::wire,
     types::{BundleBytes, RaftLogEntry},
-    wire,
 };
 use tokio::time::advance;
 use tokio_stream::wrappers::UnboundedReceiverStream;

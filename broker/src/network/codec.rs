@@ -9,8 +9,8 @@ use stentor_proto::{
     internal::{self, append_response},
 };
 use stentor_raft_store::{
+    log::wire::{self, BadWire},
     types::{RaftLogEntry, RaftLogId, TypeConfig, Vote},
-    wire::{self, BadWire},
 };
 use thiserror::Error;
 

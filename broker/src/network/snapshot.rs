@@ -27,8 +27,8 @@ use stentor_proto::{
 use stentor_raft_store::{
     RESUME_WITHIN, ReadError, ResumePoint, RowChunk, RowStream, SnapshotReceiver, SnapshotRows, Store, StoreError,
     Transfer,
+    log::wire,
     types::{SnapshotMeta, TypeConfig, Vote},
-    wire,
 };
 use stentor_transport::grpc::Channel;
 use tokio::{sync::oneshot, time::Instant};

@@ -4,7 +4,7 @@ use stentor_proto::{
     ids::{Slot, UserId},
     internal::{NameMatch, NamesRequest, NamesResponse},
 };
-use stentor_raft_store::directory::Rank;
+use stentor_raft_store::indexes::directory::Rank;
 
 use super::{Context, Query, access::Caller, paging, reader::NotRead};
 

@@ -10,7 +10,7 @@ use stentor_proto::{
     reason::Reason,
     v1::{ConversationState, ListPublicRequest, ListPublicResponse, PublicConversation},
 };
-use stentor_raft_store::directory::{Search, fold};
+use stentor_raft_store::indexes::directory::{Search, fold};
 
 use super::{
     Context, Query,

@@ -21,10 +21,11 @@ use parking_lot::Mutex;
 use stentor_engine::effect::Applied;
 use stentor_proto::ids::{BrokerId, Incarnation, ReplicaId, ShardId};
 use stentor_raft_store::{
-    ApplyHook, MemoryDisk, SnapshotRows, Store, StoreConfig, open_in_memory,
+    ApplyHook, MemoryDisk, SnapshotRows, Store, StoreConfig,
+    log::wire::log_id,
+    open_in_memory,
     runtime::seed_thread,
     types::{RaftLogId, TypeConfig, Vote},
-    wire::log_id,
 };
 use tokio::time::{Instant, sleep, timeout};
 

@@ -19,7 +19,7 @@ use stentor_proto::{
     record,
 };
 use stentor_raft_store::{
-    blocks,
+    events::blocks,
     snapshot::{events_of, rows_of},
 };
 

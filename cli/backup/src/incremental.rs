@@ -21,7 +21,7 @@ use stentor_engine::{
 };
 use stentor_proto::{internal::ConversationRow, v1::KeyRange};
 use stentor_raft_store::{
-    blocks::{self, key_at},
+    events::blocks::{self, key_at},
     snapshot::{events_of, rows_of},
 };
 

@@ -11,7 +11,7 @@ use stentor_engine::{
     conversation::files::staging,
     key::{Class, Kind, Parts},
 };
-use stentor_raft_store::{blocks, snapshot::rows_of};
+use stentor_raft_store::{events::blocks, snapshot::rows_of};
 
 use crate::{
     chunk,

@@ -15,8 +15,8 @@ use rocksdb::{
 
 use super::{Db, DbError};
 use crate::{
+    db::options,
     disk::{Disk, DiskFile},
-    options,
     snapshot::{put_row, rows_of},
     space::space,
 };

@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering::Relaxed;
 
 use super::{Db, DbError, Rocks};
-use crate::options;
+use crate::db::options;
 
 impl Db {
     /// An integer property of RocksDB; 0 on the simulated disk.

@@ -14,8 +14,8 @@ use stentor_proto::{Bytes, ids::ConversationId};
 
 use super::{ReadError, ShardReader, io_error};
 use crate::{
-    conversation_index::{self, keys, listed_head},
     db::Db,
+    indexes::conversation_index::{self, keys, listed_head},
     shard::ShardCore,
 };
 

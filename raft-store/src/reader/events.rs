@@ -15,7 +15,7 @@ use super::{ReadError, decode_row, io_error};
 use crate::{
     cache::Cache,
     db::{Db, KeyRange, Snapshot},
-    event_blocks::{EventBlock, EventRun},
+    events::event_blocks::{EventBlock, EventRun},
     shard::ShardCore,
 };
 

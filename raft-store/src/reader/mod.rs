@@ -36,8 +36,8 @@ pub use self::conversations::Expiring;
 use self::events::{Last, Want, events, from_memory, last_events, last_from_memory};
 pub(crate) use self::feeds::feed_apps;
 use crate::{
+    cache::loader::LoadRequest,
     db::{Db, DbError, KeyRange},
-    loader::LoadRequest,
     shard::ShardCore,
     snapshot::{Selection, SnapshotRows},
     store::Parts,

@@ -11,7 +11,7 @@ use stentor_proto::{
 use super::{ReadError, ShardReader, decode_row, io_error};
 use crate::{
     db::Db,
-    directory::{MAX_ROUNDS, Searcher, listed_name, row_keys},
+    indexes::directory::{MAX_ROUNDS, Searcher, listed_name, row_keys},
     shard::ShardCore,
 };
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use stentor_engine::task::{Task, TaskKind};
 
 use super::{ReadError, ShardReader, io_error};
-use crate::{db::Db, shard::ShardCore, task_index};
+use crate::{db::Db, indexes::task_index, shard::ShardCore};
 
 impl ShardReader {
     /// The number of pending tasks.

@@ -18,8 +18,8 @@ use tokio::time::Instant;
 
 use crate::{
     db::{Batch, Db, DbError, KeyRange},
+    log::wire,
     types::RaftLogId,
-    wire,
 };
 
 /// Keys of one shard that memory holds; with more, their slots or all of the shard's tables are compacted.

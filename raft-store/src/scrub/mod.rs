@@ -22,10 +22,12 @@ pub(crate) use self::backlog::Scrubs;
 use self::pass::{Pass, Step};
 use crate::{
     db::{Db, DbError},
-    logkey::{self, LogKind},
+    log::{
+        logkey::{self, LogKind},
+        wire,
+    },
     store::{Store, StoreError},
     types::RaftLogId,
-    wire,
 };
 
 /// The longest time that [`Store::scrub`] asks its caller to wait.

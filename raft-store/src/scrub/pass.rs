@@ -11,12 +11,13 @@ use stentor_proto::ids::ShardId;
 
 use super::backlog::Stale;
 use crate::{
-    changes, conversation_index,
-    db::{Db, DbError, Table},
-    logkey,
-    options::{Bottom, LAST_LEVEL},
+    db::{
+        Db, DbError, Table,
+        options::{Bottom, LAST_LEVEL},
+    },
+    indexes::{changes, conversation_index, task_index::UNTIMED_AREA},
+    log::logkey,
     shard::key_range,
-    task_index::UNTIMED_AREA,
 };
 
 /// Bytes of the last level that one merge of a key range covers. Each such merge also compacts level 0 into the level below.

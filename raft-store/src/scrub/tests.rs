@@ -4,7 +4,7 @@ use rand::{RngExt, SeedableRng, rngs::StdRng};
 use stentor_engine::effect::Applied;
 
 use super::*;
-use crate::{ApplyHook, StoreConfig, options::Bottom};
+use crate::{ApplyHook, StoreConfig, db::options::Bottom};
 
 const NOW_MS: u64 = 1_800_000_000_000;
 

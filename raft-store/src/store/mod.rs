@@ -33,23 +33,23 @@ pub use self::{
 use crate::{
     apply::{Applier, ApplyStats, Job},
     bounds::Ranges,
+    cache::loader::Loader,
     checkpoint::{self, Checkpoints},
+    data_dir::{identity, marker, quarantine::Quarantine},
     db::{Db, DbError},
     disk::{Disk, Lock},
-    exec::Worker,
-    identity,
-    install::staging::StagingArea,
-    loader::Loader,
-    log::ShardLog,
+    log::{
+        ShardLog,
+        wal::{Op, Wal},
+    },
     machine::ShardMachine,
-    marker,
-    quarantine::Quarantine,
     reader::ShardReader,
+    runtime::exec::Worker,
     scrub::{Scrubber, Scrubs},
     shard::{ShardCore, Undurable},
+    snapshot::install::staging::StagingArea,
     space::Space,
     types::RaftLogId,
-    wal::{Op, Wal},
 };
 
 /// The meta shard's place among the slots.

@@ -11,13 +11,15 @@ use super::{Shard, Store, StoreError};
 use crate::{
     db::{DbError, KeyRange},
     giveup,
-    log::{LogCore, ShardLog},
-    logkey::{self, LogKind},
+    log::{
+        LogCore, ShardLog,
+        logkey::{self, LogKind},
+        wal::Op,
+    },
     machine::ShardMachine,
     reader::ShardReader,
     shard::{ShardCore, ShardState},
     split,
-    wal::Op,
 };
 
 impl Store {

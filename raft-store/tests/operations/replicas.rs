@@ -25,10 +25,10 @@ use stentor_proto::{
 };
 use stentor_raft_store::{
     ApplyHook, ReplicaReport, ShardReader, Store, StoreConfig,
+    log::wire::log_id,
     machine::Checkpoint,
     open_in_memory,
     types::{BundleBytes, RaftLogEntry, RaftLogId},
-    wire::log_id,
 };
 
 use super::{

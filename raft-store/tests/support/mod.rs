@@ -30,10 +30,11 @@ use stentor_proto::{
     v1::{ConversationKind, EventKind},
 };
 use stentor_raft_store::{
-    ApplyHook, MemoryDisk, OpenError, Shard, ShardReader, SnapshotRows, Store, StoreConfig, open_in_memory,
+    ApplyHook, MemoryDisk, OpenError, Shard, ShardReader, SnapshotRows, Store, StoreConfig,
+    log::wire::log_id,
+    open_in_memory,
     runtime::seed_thread,
     types::{BundleBytes, RaftLogEntry, RaftLogId, SnapshotMeta, TypeConfig, Vote},
-    wire::log_id,
 };
 
 /// All slots: every test shard is alone in its store, or shares nothing but the disk.

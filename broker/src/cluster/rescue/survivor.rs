@@ -22,8 +22,8 @@ use stentor_proto::{
     v1::Refusal,
 };
 use stentor_raft_store::{
+    log::wire,
     types::{BundleBytes, RaftLogEntry},
-    wire,
 };
 
 use crate::{cluster::open_replicas, node::Node, replica::shard::HostedShard};

@@ -24,7 +24,7 @@ use stentor_proto::{
 };
 use stentor_raft_store::{
     ReadError, SnapshotRows,
-    changes::{Changes, Position},
+    indexes::changes::{Changes, Position},
     snapshot::Selection,
 };
 use tokio::time::Instant;

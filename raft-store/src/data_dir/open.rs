@@ -17,20 +17,20 @@ use tokio::{
 
 use crate::{
     apply::{self, ApplyStats},
+    cache::loader::Loader,
     checkpoint::Checkpoints,
+    data_dir::{
+        identity::{self, Found},
+        log_volume,
+        quarantine::{self, Quarantine},
+    },
     db::{Db, DbError, Instance},
-    disk::{Disk, Lock},
-    identity::{self, Found},
-    install::{self, staging::StagingArea},
-    loader::Loader,
-    log_volume, logkey,
-    memory::MemoryDisk,
-    quarantine::{self, Quarantine},
+    disk::{Disk, Lock, memory::MemoryDisk},
+    log::{logkey, synced::SyncedFile, wal::Wal},
     scrub::Scrubs,
+    snapshot::install::{self, staging::StagingArea},
     space::{self, Space},
     store::{ApplyHook, Identity, OpenError, Opened, Parts, Store, StoreConfig},
-    synced::SyncedFile,
-    wal::Wal,
 };
 
 /// Opens a data directory, recovers and starts the threads. Blocks on the disk. To be called in a tokio

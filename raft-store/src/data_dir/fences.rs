@@ -9,7 +9,7 @@ use stentor_proto::{
     internal::{Fence, FenceList},
 };
 
-use crate::{logkey, store::Store};
+use crate::{log::logkey, store::Store};
 
 const NAME: &str = "fenced";
 

@@ -9,8 +9,8 @@ use tokio::sync::mpsc::{self, Receiver, Sender, UnboundedReceiver, UnboundedSend
 use crate::{
     apply::Job,
     db::Db,
-    exec::{Exec, Worker},
     reader::{ReadError, io_error},
+    runtime::exec::{Exec, Worker},
     shard::ShardCore,
 };
 

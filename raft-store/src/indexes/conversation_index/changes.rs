@@ -13,8 +13,8 @@ use stentor_proto::{ids::Seq, internal::ConversationRow};
 
 use super::{keys, listed_head};
 use crate::{
-    directory::{self, listed_name},
-    sieve::ROW_OVERHEAD_BYTES,
+    cache::sieve::ROW_OVERHEAD_BYTES,
+    indexes::directory::{self, listed_name},
 };
 
 /// The changes of one layer of the cache.

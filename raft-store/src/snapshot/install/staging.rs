@@ -12,11 +12,11 @@ use super::manifest::{Manifest, progress_path, remove_staged, staged_for};
 use crate::{
     db::{DbError, ingest::TableWriter},
     disk::Disk,
+    log::wire,
     shard::{self, ShardCore},
     snapshot::{ResumePoint, RowChunk, SnapshotRows, Source, check_row, rows_of},
     store::{META_SLOTS, Parts, Store, StoreError},
     types::SnapshotMeta,
-    wire,
 };
 
 /// How long a sender keeps its database snapshot while a transfer makes no progress. It delays erasure meanwhile.

@@ -17,7 +17,7 @@ use stentor_proto::{Bytes, ids::Seq, internal::ErasedRow, record};
 use crate::{
     cache::Layer,
     db::{Batch, Db, DbError, KeyRange},
-    event_blocks::{EventBlock, EventRun},
+    events::event_blocks::{EventBlock, EventRun},
     reader::{ReadError, ShardReader, decode_row, io_error, scan},
     shard::entity_prefix,
 };

@@ -12,8 +12,8 @@ use tokio::sync::watch;
 use crate::{
     db::DbError,
     disk::Disk,
+    log::wal,
     store::{Failure, REBUILD},
-    wal,
 };
 
 const NAME: &str = "damaged";

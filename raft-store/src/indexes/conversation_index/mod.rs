@@ -1,7 +1,7 @@
 //! The index of a shard's conversations on disk: by id, by user, by custom field, and by the age of their oldest event. Like the task
 //! index, it is derived from the rows and local to a replica. A checkpoint writes it in the same batch as the rows, and a
 //! replica whose summary is missing or names another checkpoint rebuilds it when it opens. It also holds the entries
-//! of [`crate::directory`].
+//! of [`crate::indexes::directory`].
 //!
 //! ```text
 //! entry     u16 0x8010 │ u32 shard │ see keys.rs
@@ -34,7 +34,8 @@ pub(crate) use self::changes::{Change, Changes};
 use crate::{
     cache::Layer,
     db::{Batch, Db, DbError, KeyRange, Snapshot},
-    directory, logkey,
+    indexes::directory,
+    log::logkey,
     shard::key_range,
 };
 

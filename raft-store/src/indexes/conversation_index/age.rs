@@ -11,7 +11,7 @@ use super::decode;
 use crate::{
     cache::Layer,
     db::{DbError, KeyRange, Snapshot},
-    event_blocks::EventBlock,
+    events::event_blocks::EventBlock,
 };
 
 /// The age of a conversation that has events and no legal hold.

@@ -19,7 +19,7 @@ use stentor_proto::{ids::ShardId, internal::AppliedRow};
 use crate::{
     cache::Layer,
     db::{Batch, Db, DbError, KeyRange, Snapshot},
-    logkey,
+    log::logkey,
     shard::key_range,
 };
 

@@ -5,7 +5,7 @@ use stentor_proto::ids::Seq;
 
 use crate::{
     db::{Batch, Db, DbError, KeyRange},
-    event_blocks::{EventBlock, EventRun},
+    events::event_blocks::{EventBlock, EventRun},
 };
 
 /// Removes the stored events before `first`. The block in which it lies begins with it from now on.

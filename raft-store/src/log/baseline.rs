@@ -10,8 +10,8 @@ use rocksdb::DB;
 use stentor_proto::ids::ShardId;
 
 use crate::{
-    db::{Db, DbError, Rocks},
-    logkey, options,
+    db::{Db, DbError, Rocks, options},
+    log::logkey,
 };
 
 /// What a broker with a large cache has.

@@ -2,7 +2,7 @@
 
 use stentor_proto::internal::ErasedRow;
 
-use crate::{
+use crate::events::{
     erased::Erased,
     event_blocks::{EventBlock, EventRun},
 };

@@ -21,7 +21,7 @@ pub use self::read::{ChangedPage, Changes};
 use crate::{
     cache::Layer,
     db::{Batch, Db, DbError, KeyRange},
-    logkey,
+    log::logkey,
     shard::applied_row,
 };
 

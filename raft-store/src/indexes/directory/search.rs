@@ -13,9 +13,9 @@ use stentor_proto::{
 
 use super::{List, Rank, Search, fold, term};
 use crate::{
-    conversation_index,
     db::{DbError, Iter, KeyRange, Snapshot},
-    logkey,
+    indexes::conversation_index,
+    log::logkey,
 };
 
 /// Entries of a sorted list after which a search gives up. With up to so many users in a shard, none does.

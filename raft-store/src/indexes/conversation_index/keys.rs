@@ -6,7 +6,7 @@
 //! app expiry   3 │ u8 app_len │ app │ u64 oldest │ key of the head
 //! own expiry   4 │ u64 due │ key of the head
 //! client ids   5 │ key of a scope that has some, without its sub key │ hash of the sub key
-//! names        6 │ see `crate::directory`
+//! names        6 │ see `crate::indexes::directory`
 //! public       9 │ u8 app_len │ app │ id
 //! field       10 │ u8 app_len │ app │ hash of a custom field's name and value │ id
 //! ```

@@ -22,7 +22,7 @@ pub(crate) use self::{
     matching::unicode_version,
     search::{MAX_ROUNDS, Searcher},
 };
-use crate::{conversation_index::keys::NAMES, db::DbError};
+use crate::{db::DbError, indexes::conversation_index::keys::NAMES};
 
 /// Bytes of a term. A longer word of a query is looked up by its beginning.
 const TERM_BYTES: usize = 32;

@@ -6,8 +6,8 @@ use std::{io, path::Path};
 use ring::rand::{SecureRandom, SystemRandom};
 
 use crate::{
+    data_dir::identity,
     disk::Disk,
-    identity,
     store::{OpenError, StoreConfig},
 };
 

@@ -9,7 +9,7 @@ use stentor_engine::apply::chain;
 use super::{Honesty, Life, Platter, Step};
 use crate::{
     db::{DbError, Instance, KeyRange},
-    logkey,
+    log::logkey,
 };
 
 type Map = BTreeMap<Bytes, Bytes>;

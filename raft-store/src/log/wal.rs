@@ -35,16 +35,18 @@ use tokio::{
 };
 
 use crate::{
+    data_dir::quarantine::Quarantine,
     db::{Batch, Db},
-    exec::{Exec, Worker},
-    log::LogCore,
-    logkey::{self, LogKind},
-    quarantine::Quarantine,
-    stall::Operations,
+    disk::stall::Operations,
+    log::{
+        LogCore,
+        logkey::{self, LogKind},
+        synced::SyncedFile,
+        wire,
+    },
+    runtime::exec::{Exec, Worker},
     store::{ApplyHook, Failure, StoreError},
-    synced::SyncedFile,
     types::{RaftLogId, TypeConfig, Vote},
-    wire,
 };
 
 /// Answered when the operation is on disk.

@@ -26,12 +26,12 @@ use crate::{
     db::{Db, DbError, KeyRange},
     disk::Disk,
     giveup,
+    log::wal::Op,
     scrub::Scrubs,
     shard::{self, ShardCore, ShardState},
     snapshot::{SnapshotRows, Source},
     store::{Parts, StoreError},
     types::SnapshotMeta,
-    wal::Op,
 };
 
 /// Replaces the shard's state by a snapshot. Refused before the manifest is written, nothing has changed; after it, a
