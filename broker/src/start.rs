@@ -42,8 +42,11 @@ use crate::{
         metrics::Metrics,
     },
     cluster::{
-        app_keys, enrol, gossip_key, hand_over, health, heartbeat, join, membership, moves, peers, readiness,
-        remove_replicas, scrub, space, upgrade, upkeep,
+        app_keys, enrol, gossip_key, health, join,
+        leaders::{hand_over, heartbeat},
+        peers,
+        placement::{membership, moves, remove_replicas},
+        readiness, scrub, space, upgrade, upkeep,
     },
     network::Links,
     node::{
@@ -190,7 +193,7 @@ fn run_tasks(node: &Arc<Node>, is_new: bool) {
     }
     node.run(membership::run(node.clone()));
     node.run(heartbeat::run(node.clone()));
-    node.run(crate::cluster::step_down::run(node.clone()));
+    node.run(crate::cluster::leaders::step_down::run(node.clone()));
     node.run(health::run(node.clone()));
     node.run(readiness::catch_up(node.clone(), is_new));
     node.run(space::run(node.clone()));
@@ -200,11 +203,11 @@ fn run_tasks(node: &Arc<Node>, is_new: bool) {
     node.run(app_keys::run(node.clone()));
     node.run(crate::tasks::access::run(node.clone()));
     node.run(moves::run(node.clone()));
-    node.run(crate::cluster::regions::move_leaders(node.clone()));
-    node.run(crate::cluster::standby_lag::run(node.clone()));
-    node.run(crate::cluster::split_planner::run(node.clone()));
+    node.run(crate::cluster::placement::regions::move_leaders(node.clone()));
+    node.run(crate::cluster::placement::standby_lag::run(node.clone()));
+    node.run(crate::cluster::placement::split_planner::run(node.clone()));
     node.run(remove_replicas::run(node.clone()));
-    node.run(crate::cluster::split::run(node.clone()));
+    node.run(crate::cluster::placement::split::run(node.clone()));
     node.run(upkeep::checkpoints(node.clone()));
     node.run(upkeep::rounds(node.clone()));
     node.run(crate::cluster::clock_watch::run(node.clone()));

@@ -12,9 +12,9 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 
 use crate::{
     Builder, ClientError, ClientId, Connection, ConversationId, From, Identity, Incoming, Message, Refusal,
-    SendOptions, Sent, Seq, access,
+    SendOptions, Sent, Seq,
+    calls::{access, relations::checked},
     error::Result,
-    relations::checked,
     shared::{Command, SendTicket, Shared},
 };
 

@@ -32,13 +32,11 @@
 #![forbid(unsafe_code)]
 #![allow(clippy::needless_update, reason = "protocol messages gain fields")]
 
-mod access;
 mod builder;
+mod calls;
 mod client;
 mod connection;
-mod contacts;
 pub mod content;
-mod conversations;
 mod convert;
 mod cursors;
 mod dial;
@@ -51,40 +49,34 @@ mod error;
 mod extras;
 pub mod feed;
 pub mod files;
-mod inbox;
 mod incoming;
-mod live;
 mod message;
-mod people;
-mod push;
-mod relations;
-mod reports;
 mod retries;
 pub mod rpc;
-mod rtc;
-mod search;
 mod shared;
 mod signals;
 #[cfg(feature = "store")]
 pub mod store;
 mod timeline;
 mod token;
-mod users;
 
-pub use access::NewLink;
 pub use builder::Builder;
+pub use calls::{
+    access::NewLink,
+    conversations::{Create, Created, History, HistoryPage, Item, ParticipantChanged, SendState},
+    inbox::{FilteredPage, HistoryFilter},
+    rtc::CallOptions,
+    users::{Status, View},
+};
 pub use client::{Client, SendHandle};
 pub use connection::Connection;
-pub use conversations::{Create, Created, History, HistoryPage, Item, ParticipantChanged, SendState};
 pub use convert::*;
 pub use cursors::{Change, CursorStore, FileCursors, Identity, MemoryCursors, StoreError};
 pub use erasure::Erasure;
 pub use error::ClientError;
 pub use extras::Extras;
-pub use inbox::{FilteredPage, HistoryFilter};
 pub use incoming::{From, Incoming};
 pub use message::{About, Event, Hidden, Message, Related, SendOptions, Sent, Signal, Text};
-pub use rtc::CallOptions;
 pub use signals::SignalOptions;
 pub use stentor_engine::session::client::Full;
 pub use stentor_proto::backoff::Backoff;
@@ -94,7 +86,6 @@ pub use stentor_proto::ids::{
 pub use stentor_proto::reason::Reason;
 pub use stentor_transport::{Host, tls::ClientTls};
 pub use timeline::{Timeline, TimelineOptions};
-pub use users::{Status, View};
 
 #[cfg(test)]
 mod cases;

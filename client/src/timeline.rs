@@ -10,8 +10,8 @@ use stentor_proto::{ids::key_crc, method::messages, v1};
 
 use self::{line::Line, page::Page};
 use crate::{
-    About, Client, ConversationId, Event, EventKind, Hidden, HiddenReason, Incoming, Item, Seq, StampMs, error::Result,
-    live::OpenRoom, rpc::default,
+    About, Client, ConversationId, Event, EventKind, Hidden, HiddenReason, Incoming, Item, Seq, StampMs,
+    calls::live::OpenRoom, error::Result, rpc::default,
 };
 
 /// The settings of a [`Timeline`]. Start from `default()` and assign the fields that you need.

@@ -1,6 +1,10 @@
 //! The port for callers, and for devices that come by WebSocket: gRPC, HTTP with JSON, health, reflection, pages. Must
 //! never cut a call that can still be answered when the gateway stops.
 
+pub(crate) mod admin;
+pub(crate) mod assets;
+pub(crate) mod payments;
+
 use std::sync::Arc;
 
 use stentor_api::{Handlers, Health};
@@ -10,10 +14,9 @@ use stentor_transport::{
 use tokio::task::JoinSet;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
+use self::admin::Admin;
 use crate::{
     StartError,
-    admin::Admin,
-    assets,
     core::Core,
     extension::{Added, Edge},
     files, session,
@@ -43,7 +46,7 @@ impl Callers {
         let sockets = cut.clone().drop_guard();
         let routes = files::beside(routes, core.clone(), cut.clone());
         let routes = added.routes.drain(..).fold(routes, |routes, add| add(routes));
-        let routes = crate::payments::beside(routes, core.clone());
+        let routes = self::payments::beside(routes, core.clone());
         let routes = crate::oidc::relay::beside(routes, core.clone())?;
         let devices = core.clone();
         let serve = move |writer, reader| {

@@ -2,6 +2,8 @@
 //! `stentor_engine::health` decides what counts as lost. A shard counts as without a quorum when this gateway cannot
 //! reach a majority of its brokers, although it may have one and keep responding.
 
+pub(crate) mod readiness;
+
 use std::{sync::Arc, time::Duration};
 
 use stentor_engine::health::{Health, NEWS, News, in_short};

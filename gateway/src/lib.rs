@@ -7,9 +7,7 @@
 #![forbid(unsafe_code)]
 
 mod access;
-mod admin;
 mod api;
-mod assets;
 mod callers;
 mod capacity;
 mod cluster_clock;
@@ -28,10 +26,7 @@ mod meta;
 mod metrics;
 mod neighbours;
 pub mod oidc;
-mod payments;
 mod placement;
-mod readiness;
-mod scrape;
 mod session;
 mod sessions;
 mod shard;
@@ -69,6 +64,7 @@ pub use config::{BrokerAddress, ConfigError, GatewayConfig, GatewayLimits, RateL
 pub use stentor_api::Handlers;
 pub use worker_node::{WorkerNode, WorkerNodeConfig};
 
+use self::{callers::assets, health::readiness, metrics::scrape};
 use crate::{
     callers::Callers,
     core::Core,

@@ -1,5 +1,7 @@
 //! The gateway's metrics. Labels must not contain user or conversation ids.
 
+pub(crate) mod scrape;
+
 use std::{fmt, sync::atomic::AtomicI64};
 
 use parking_lot::Mutex;

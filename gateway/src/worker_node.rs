@@ -32,9 +32,11 @@ use crate::{
     config::SearchConfig,
     core::Core,
     extension::{self, Closers, Extension},
-    gossip, health, listen_http,
+    gossip,
+    health::{self, readiness},
+    listen_http,
     metrics::Metrics,
-    placement, readiness, until,
+    placement, until,
 };
 
 const ROLE: &str = "worker";

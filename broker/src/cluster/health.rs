@@ -6,7 +6,7 @@ use std::{cell::LazyCell, sync::Arc, time::Duration};
 use stentor_engine::health::{NEWS, News, in_short};
 use tokio::time::Instant;
 
-use super::{readiness::Readiness, replication, step_down};
+use super::{leaders::step_down, placement::replication, readiness::Readiness};
 use crate::{node::Node, replica::shard::HostedShard};
 
 /// Between two looks.

@@ -26,7 +26,10 @@ use tonic::{Request, metadata::MetadataValue};
 
 use super::{
     ask::{ASK_TIMEOUT, Told, ask_all, ask_at},
-    hand_over, meta_follower, open_replicas, retire, upgrade as upgrade_task,
+    leaders::hand_over,
+    meta_follower,
+    placement::open_replicas,
+    retire, upgrade as upgrade_task,
 };
 use crate::{
     base::config::PeerConfig,

@@ -22,8 +22,9 @@ use stentor_transport::Address;
 
 use super::{
     meta_loader::Loader,
-    open_replicas::{self, HostError},
-    peers, upgrade as upgrade_task,
+    peers,
+    placement::open_replicas::{self, HostError},
+    upgrade as upgrade_task,
 };
 use crate::{
     base::config::{Bootstrap, BrokerConfig},
@@ -74,7 +75,7 @@ pub(crate) async fn follow(node: Arc<Node>, reader: ShardReader, own: ReplicaId)
                 node.environment.observer.iter().for_each(|observer| observer.placed(&view.placement));
                 node.meta.publish(view);
                 keep_lines(&node);
-                super::regions::follow(&node);
+                super::placement::regions::follow(&node);
                 behind = true;
             }
             Ok(None) => {}

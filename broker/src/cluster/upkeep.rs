@@ -13,7 +13,7 @@ use stentor_raft_store::{Store, types::RaftLogId};
 
 use super::{
     log_retention::{self, Lag, LogRetention},
-    open_replicas,
+    placement::open_replicas,
 };
 use crate::{node::Node, replica::shard::HostedShard};
 

@@ -21,7 +21,8 @@ use stentor_proto::{
 use super::{Node, quota, space};
 use crate::{
     query::{
-        dispatch, filtered,
+        dispatch,
+        history::filtered,
         reader::{NotRead, within},
     },
     replica::{batcher::not_leader, replicas::Replicas, shard::HostedShard},

@@ -2,7 +2,7 @@
 
 use stentor_engine::{
     command,
-    conversation::forget::AT_ONCE,
+    conversation::deletion::forget::AT_ONCE,
     key::{Class, Kind, Parts, RowKey},
     ledger::{Ledger, upkeep},
 };

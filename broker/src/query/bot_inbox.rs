@@ -6,7 +6,7 @@ use stentor_engine::{
         inbox::{self, BATCH, KINDS},
         short_ids,
     },
-    conversation::forget::AT_ONCE,
+    conversation::deletion::forget::AT_ONCE,
     key::{Entity, Kind, RowKey},
     rows::Row,
 };

@@ -1,6 +1,8 @@
 //! Entry points for the three kinds of read frame: history pages, stream heads and lookups.
 
-use stentor_engine::{access::View, conversation::receive, effect::Outcome, key::Entity, limits, rows::Row, user};
+use stentor_engine::{
+    access::View, conversation::read_state::receive, effect::Outcome, key::Entity, limits, rows::Row, user,
+};
 use stentor_proto::{
     ids::{ConversationId, DeviceId, Seq, SessionNo, StampMs, UserId},
     internal::{Command, Heads, Lookup, Read, lookup::What, lookup_done::Result as Done},
@@ -9,12 +11,12 @@ use stentor_proto::{
 };
 
 use super::{
-    Context, deleted,
-    public::{self, Visitor},
+    Context,
+    conversation::public::{self, Visitor},
+    history::{deleted, related, threads},
     reader::{NotRead, bad_id, conversation_of, may_answer, participant_of},
-    related, run, run_public,
+    run, run_public,
     screen::{self, Circumstances},
-    threads,
 };
 use crate::replica::shard::HostedShard;
 

@@ -1,13 +1,16 @@
 //! Reads the state of a conversation's MLS group, the Welcomes that wait for the caller's device, and expired commits.
 
+pub(super) mod keys;
+pub(super) mod resend;
+
 use stentor_api::member_id;
 use stentor_engine::{
     access::View,
     conversation::{
-        delete::is_tombstone,
+        deletion::delete::is_tombstone,
         encryption::{is_encrypted, waiting, welcomes},
         live::is_live,
-        receive,
+        read_state::receive,
     },
     key::Entity,
     limits,

@@ -20,7 +20,7 @@ use stentor_proto::{
 use super::{
     Context, Query,
     access::{Access, Admin, Caller, Member, Standing},
-    public::Viewer,
+    conversation::public::Viewer,
     reader::{NotRead, bad_id},
 };
 use crate::replica::shard::HostedShard;

@@ -11,7 +11,7 @@ use stentor_proto::{
 use super::{
     Context, Query,
     access::Caller,
-    public::Visitor,
+    conversation::public::Visitor,
     reader::{NotRead, Reader, bad_id, conversation_of, participant_of},
 };
 use crate::replica::shard::HostedShard;

@@ -2,7 +2,7 @@
 
 use stentor_engine::{
     access,
-    conversation::{encryption::waiting, live, receive},
+    conversation::{encryption::waiting, live, read_state::receive},
     key::{Entity, Kind},
     limits,
     push::SMALL_PARTICIPANTS,

@@ -37,7 +37,12 @@ use tonic::{Request, Response, Status, Streaming};
 
 use crate::{
     base::queue::{FrameQueue, next_batch},
-    cluster::{enrol, join, moves, parking, remove_replicas, replication, rescue, split, standby_lag, upgrade, usage},
+    cluster::{
+        enrol, join,
+        leaders::parking,
+        placement::{moves, remove_replicas, replication, split, standby_lag, usage},
+        rescue, upgrade,
+    },
     network::{
         codec,
         link::{Lane, batches},
@@ -122,7 +127,9 @@ impl Peer for PeerService {
     async fn disk_usage(&self, request: Request<DiskUsageRequest>) -> Result<Response<DiskUsageResponse>, Status> {
         let request = request.into_inner();
         Ok(Response::new(match request.app.as_str() {
-            "" if !request.ranges.is_empty() => crate::cluster::split_planner::local(&self.node, &request).await,
+            "" if !request.ranges.is_empty() => {
+                crate::cluster::placement::split_planner::local(&self.node, &request).await
+            }
             "" => usage::local(&self.node).await,
             app => match &request.uploader {
                 Some(user) => crate::node::quota::report_for_upload(&self.node, app, user),

@@ -4,7 +4,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::{StreamExt, stream};
-use stentor_engine::{command, conversation::expire::cutoff_ms, feed};
+use stentor_engine::{command, conversation::deletion::expire::cutoff_ms, feed};
 use stentor_proto::{
     ids::{AppId, META_SHARD},
     internal::TrimFeed,

@@ -4,7 +4,7 @@
 use futures_util::future::join_all;
 use stentor_engine::{
     access, command,
-    conversation::purge::{is_purged, kinds},
+    conversation::deletion::purge::{is_purged, kinds},
     key::{Entity, RowKey},
     rows::Row,
 };

@@ -1,7 +1,7 @@
 //! Fires the reminders of calendar events.
 
 use futures_util::future::join_all;
-use stentor_engine::conversation::reminder::remind;
+use stentor_engine::conversation::timers::reminder::remind;
 use stentor_proto::ids::ConversationId;
 
 use super::batch::Batch;

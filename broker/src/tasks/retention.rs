@@ -6,8 +6,8 @@ use futures_util::{StreamExt, stream};
 use stentor_engine::{
     command,
     conversation::{
+        deletion::expire::{self, cutoff_ms, is_expired},
         encryption::{expired, is_encrypted},
-        expire::{self, cutoff_ms, is_expired},
     },
     effect::Outcome,
     key::{Entity, Parts, RowKey},

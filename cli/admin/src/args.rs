@@ -8,13 +8,14 @@ use stentor_cli_core::args::{ContextArgs, InArgs, retention};
 use crate::{
     app_config::ConfigVerb,
     backup::args::{BackupVerb, RestoreArgs},
-    feed::FeedVerb,
-    push::PushVerb,
-    rescue::RescueArgs,
-    safeguards::SafeguardsArgs,
+    cluster::{rescue::RescueArgs, safeguards::SafeguardsArgs},
+    integrations::{
+        feed::FeedVerb,
+        push::PushVerb,
+        webhooks::args::{KafkaVerb, WebhookVerb},
+    },
     transfer::ImportArgs,
     users::{SuspendArgs, UsersArgs},
-    webhooks::args::{KafkaVerb, WebhookVerb},
 };
 
 /// An admin command.
@@ -125,19 +126,19 @@ pub enum AdminVerb {
     Push(PushVerb),
     /// Block or mask words in users' messages
     #[command(subcommand)]
-    Filter(crate::content_checks::FilterVerb),
+    Filter(crate::integrations::content_checks::FilterVerb),
     /// Let a server of the app refuse or rewrite users' messages before they are stored
     #[command(subcommand)]
-    Hook(crate::content_checks::HookVerb),
+    Hook(crate::integrations::content_checks::HookVerb),
     /// Create and manage the app's bots
     #[command(subcommand)]
-    Bot(Box<crate::bots::BotVerb>),
+    Bot(Box<crate::integrations::bots::BotVerb>),
     /// The provider at which an app's users pay invoices
     #[command(subcommand)]
-    Payments(crate::payments::PaymentsVerb),
+    Payments(crate::integrations::payments::PaymentsVerb),
     /// Show, rebuild or switch off the app's message search
     #[command(subcommand)]
-    Search(crate::search::SearchVerb),
+    Search(crate::integrations::search::SearchVerb),
     /// Show or change the stricter rules of the whole cluster
     Safeguards(SafeguardsArgs),
     /// List the users of the app; with --json also their profiles
@@ -242,9 +243,9 @@ pub enum AdminVerb {
         to: String,
     },
     /// Give the upper half of a shard's slots to a new shard, and wait until that has a leader; it cannot be undone
-    Split(crate::split::SplitArgs),
+    Split(crate::cluster::split::SplitArgs),
     /// Show or change when the cluster splits shards by itself
-    AutoSplit(crate::split::AutoSplitArgs),
+    AutoSplit(crate::cluster::split::AutoSplitArgs),
     /// Give all replicas of a broker to others, and wait until it has none
     Drain {
         #[command(flatten)]
@@ -277,7 +278,7 @@ pub enum AdminVerb {
     Rescue(RescueArgs),
     /// Show the regions, choose those of the leaders and the standby, and make the standby the primary
     #[command(subcommand)]
-    Region(crate::region::RegionVerb),
+    Region(crate::cluster::region::RegionVerb),
     /// Back up a cluster, or the app of --for-app, and manage the backups
     #[command(subcommand)]
     Backup(BackupVerb),

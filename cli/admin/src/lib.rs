@@ -6,36 +6,20 @@ mod apps;
 mod args;
 mod audit;
 mod backup;
-mod bots;
-mod content_checks;
+pub mod cluster;
 mod downloads;
 mod erase;
-mod explain;
-mod feed;
 mod file_store;
 mod hold;
+pub mod integrations;
 pub mod kubernetes;
 mod pages;
-mod payments;
-mod placement;
-mod push;
-mod push_providers;
-pub mod region;
 mod reports;
-mod rescue;
 mod retention;
 mod revoke;
-pub mod safeguards;
 mod scope;
-mod scrub;
-pub mod search;
-mod split;
-mod top;
 mod transfer;
-mod upgrade;
 mod users;
-mod verify;
-mod webhooks;
 mod words;
 
 use std::{collections::BTreeSet, time::Duration};
@@ -58,7 +42,11 @@ pub use self::{
     apps::list_apps,
     args::{AdminArgs, AdminVerb},
     backup::{Drill, RunDrill},
-    placement::remove_from_folder,
+    cluster::placement::remove_from_folder,
+};
+use self::{
+    cluster::{explain, placement, region, rescue, safeguards, scrub, split, top, upgrade, verify},
+    integrations::{bots, content_checks, feed, payments, push, search, webhooks},
 };
 
 /// A broker needs up to 2 s for the others' reports.

@@ -8,9 +8,8 @@ use stentor_engine::{
     avatar,
     conversation::{
         change_details,
-        forget::Named,
+        deletion::{forget::Named, leaving::Leaving},
         guard::Recount,
-        leaving::Leaving,
         public,
         relate::{is_empty, recount},
     },

@@ -8,7 +8,7 @@ use std::{
 
 use stentor_engine::{
     bot::{inbox, numbers, registry, scope},
-    conversation::forget::note,
+    conversation::deletion::forget::note,
     key::{Class, Entity, Kind, Parts, RowKey, prefix_end},
     rows::{MemoryRows, Row},
 };

@@ -6,7 +6,7 @@ use stentor_engine::{
     access,
     apply::{Context, LEVEL, apply_command},
     command,
-    conversation::forget::{self, AT_ONCE, KINDS},
+    conversation::deletion::forget::{self, AT_ONCE, KINDS},
     effect::{Applied, Outcome},
     key::{Entity, Kind, RowKey},
     rows::{MemoryRows, Row},

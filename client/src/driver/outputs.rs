@@ -42,7 +42,7 @@ impl Driver {
                 self.batch.push((item, credit_bytes));
             }
             Output::Viewed { conversation, step, credit_bytes } => {
-                self.batch.push((crate::live::viewed(conversation, step), credit_bytes));
+                self.batch.push((crate::calls::live::viewed(conversation, step), credit_bytes));
             }
             Output::Skipped { conversation, upto } => self.batch.push((Incoming::Skipped { conversation, upto }, 0)),
             Output::HistorySkipped { conversation, upto } => {

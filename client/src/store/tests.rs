@@ -10,7 +10,7 @@ use super::{
     folded::{self, Ranges},
     inbox, keeper,
 };
-use crate::{About, Item, StoreError, cases, conversations::verify, rpc::default};
+use crate::{About, Item, StoreError, calls::conversations::verify, cases, rpc::default};
 
 /// Runs a test on the conversation "c" of a new store, at 2 s after 1970.
 async fn with_log(test: impl FnOnce(&Log<'_>) -> Sql<()> + Send + 'static) {

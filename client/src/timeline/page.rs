@@ -3,7 +3,7 @@
 use stentor_proto::v1;
 
 use super::line::{self, Line};
-use crate::{Seq, conversations::verify, error::Result};
+use crate::{Seq, calls::conversations::verify, error::Result};
 
 /// Lines of history, and the seqs that they stand for.
 #[derive(Debug, Default)]

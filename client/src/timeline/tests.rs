@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::{cases, conversations::verify};
+use crate::{calls::conversations::verify, cases};
 
 fn page_of(response: v1::HistoryResponse) -> Page {
     Page::of(response, cases::crc(), None, false).unwrap()

@@ -7,7 +7,7 @@ use futures_util::{StreamExt, stream::FuturesUnordered};
 use parking_lot::Mutex;
 use stentor_engine::{
     command,
-    conversation::receive::receive,
+    conversation::read_state::receive::receive,
     limits,
     receipts::{self, InFlight, Update},
 };

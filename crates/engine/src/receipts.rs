@@ -14,7 +14,7 @@ use stentor_proto::{
 
 use crate::{
     command::bytes,
-    conversation::receive::POSITIONS,
+    conversation::read_state::receive::POSITIONS,
     fair::{Quota, RoundRobin},
     limits,
 };

@@ -8,7 +8,7 @@ use std::{
 };
 
 use stentor_engine::{
-    conversation::erase::stretch_of,
+    conversation::deletion::erase::stretch_of,
     key::{Entity, Kind, RowKey, prefix_end},
     rows::Row,
 };

@@ -6,7 +6,7 @@ use std::{
 };
 
 use stentor_engine::{
-    conversation::expire::cutoff_ms,
+    conversation::deletion::expire::cutoff_ms,
     key::{Entity, Parts, RowKey, prefix_end},
     rows::Row,
 };

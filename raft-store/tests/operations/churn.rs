@@ -4,7 +4,7 @@
 use std::ops::Range;
 
 use rand::{RngExt, SeedableRng, rngs::StdRng};
-use stentor_engine::{command, conversation::forget, effect::Outcome, key::Kind, rows::MOST};
+use stentor_engine::{command, conversation::deletion::forget, effect::Outcome, key::Kind, rows::MOST};
 use stentor_proto::{
     internal::{change_participant::Change, command::Op, forget::Step, *},
     v1::{ConversationKind, Details, Permissions, Relation, Restriction, Role},

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use stentor_engine::{
     command,
-    conversation::forget,
+    conversation::deletion::forget,
     effect::Outcome,
     key::{Kind, RowKey},
     related,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use stentor_engine::{
-    conversation::tally,
+    conversation::read_state::tally,
     effect::Outcome,
     key::Kind,
     rows::{MOST, Row},

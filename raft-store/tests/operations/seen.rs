@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use stentor_engine::{
     access::{Segment, View},
-    conversation::receive::position,
+    conversation::read_state::receive::position,
     key::{Entity, Kind, Parts, RowKey},
     rows::Row,
 };

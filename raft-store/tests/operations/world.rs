@@ -9,7 +9,7 @@ use std::{
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use stentor_engine::{
     command,
-    conversation::{forget, rtc},
+    conversation::{deletion::forget, rtc},
     effect::Outcome,
     key::{Entity, Kind, RowKey},
     rows::Row,

@@ -26,7 +26,7 @@ use stentor_raft_store::{
     types::{BundleBytes, RaftLogEntry},
 };
 
-use crate::{cluster::open_replicas, node::Node, replica::shard::HostedShard};
+use crate::{cluster::placement::open_replicas, node::Node, replica::shard::HostedShard};
 
 /// Replicas that are handled at the same time; they share fsyncs.
 const CONCURRENCY: usize = 64;

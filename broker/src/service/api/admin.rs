@@ -29,12 +29,15 @@ use tonic_prost::ProstCodec;
 
 use super::{
     Api, app_config, apps, backup, erase, inspect,
+    integrations::webhooks::{self, dead_letters, kafka},
     leaders::change_upgrade,
     levels::Level,
     list_users, placement, refused, safeguards, scrub, suspend,
-    webhooks::{self, dead_letters, kafka},
 };
-use crate::cluster::{gossip_key, operator_moves, regions};
+use crate::cluster::{
+    gossip_key,
+    placement::{operator_moves, regions},
+};
 
 /// One unary method.
 struct Entry {
@@ -89,14 +92,14 @@ admin_table! { |api, node, admin, metadata, request|
         apps::put(node, &admin, api.is_confined(&metadata), request.app.unwrap_or_default()).await.map(|()| v1::PutAppResponse {}),
     RemoveApp for AppAdmin => super::remove_app::run(api, &admin, api.is_operator(&metadata), request).await,
     FreezeApp for Operator => Box::pin(backup::freeze::set(api, &admin, &metadata, request)).await,
-    Revoke for AppAdmin => super::push::revoke(api, &admin, request).await,
+    Revoke for AppAdmin => super::integrations::push::revoke(api, &admin, request).await,
     RotateGossipKey for Operator =>
         gossip_key::rotate_key(node, &request.client_id).await.map(|()| v1::RotateGossipKeyResponse {}),
     Rebalance for Operator at meta_leader => placement::rebalance(node, &request).await,
     MoveReplica for Operator at meta_leader =>
         operator_moves::move_one(node, ShardId(request.shard), &request.from, &request.to).await.map(|()| v1::MoveReplicaResponse {}),
     SplitShard for Operator at meta_leader =>
-        crate::cluster::split_planner::split_one(node, &request).await,
+        crate::cluster::placement::split_planner::split_one(node, &request).await,
     GetAutoSplit for Operator at meta_leader => super::auto_split::get(node).await,
     SetAutoSplit for Operator at meta_leader => super::auto_split::set(api, request).await,
     ChangeBroker for Operator at meta_leader => placement::change_broker(node, &request).await,
@@ -115,7 +118,7 @@ admin_table! { |api, node, admin, metadata, request|
     Retention for AppAdmin =>
         apps::retention(node, &admin.app, request.retention_ms).await.map(|ms| v1::RetentionResponse { retention_ms: ms }),
     EraseUser for AppAdmin => {
-        super::bots::forget(api, &admin.app, &request.user).await.map_err(refused)?;
+        super::integrations::bots::forget(api, &admin.app, &request.user).await.map_err(refused)?;
         erase::user_and_updates(api, &admin, request).await
     },
     FindConversations for AppAdmin => inspect::find(api, &admin, request).await,
@@ -140,19 +143,19 @@ admin_table! { |api, node, admin, metadata, request|
     GetAppConfig for AppAdmin at meta_leader => app_config::get(node, &admin.app).await,
     SetAppConfig for AppAdmin at meta_leader =>
         app_config::set(api, &metadata, &admin.app, request.config.unwrap_or_default()).await,
-    GetPushDelivery for AppAdmin at meta_leader => super::push::get(api, &admin.app).await,
-    SetPushDelivery for AppAdmin at meta_leader => super::push::set(api, &admin.app, request).await,
-    GetPushProviders for AppAdmin at meta_leader => super::push_providers::get(api, &admin.app).await,
+    GetPushDelivery for AppAdmin at meta_leader => super::integrations::push::get(api, &admin.app).await,
+    SetPushDelivery for AppAdmin at meta_leader => super::integrations::push::set(api, &admin.app, request).await,
+    GetPushProviders for AppAdmin at meta_leader => super::integrations::push_providers::get(api, &admin.app).await,
     SetPushProviders for AppAdmin at meta_leader =>
-        super::push_providers::set(api, &admin.app, request).await,
-    GetContentChecks for AppAdmin at meta_leader => super::content_checks::get(api, &admin.app).await,
+        super::integrations::push_providers::set(api, &admin.app, request).await,
+    GetContentChecks for AppAdmin at meta_leader => super::integrations::content_checks::get(api, &admin.app).await,
     PutWordFilter for AppAdmin at meta_leader =>
-        super::content_checks::put_filter(api, &admin.app, request).await,
+        super::integrations::content_checks::put_filter(api, &admin.app, request).await,
     SetSendHook for AppAdmin at meta_leader =>
-        super::content_checks::set_hook(api, &admin.app, request).await,
-    GetPaymentProvider for AppAdmin at meta_leader => super::payment_provider::get(api, &admin.app).await,
+        super::integrations::content_checks::set_hook(api, &admin.app, request).await,
+    GetPaymentProvider for AppAdmin at meta_leader => super::integrations::payment_provider::get(api, &admin.app).await,
     SetPaymentProvider for AppAdmin at meta_leader =>
-        super::payment_provider::set(api, &admin.app, request).await,
+        super::integrations::payment_provider::set(api, &admin.app, request).await,
     CreateWebhook for AppAdmin at meta_leader => webhooks::create(api, &admin.app, request).await,
     ListWebhooks for AppAdmin at meta_leader => webhooks::list(api, &admin.app, request).await,
     UpdateWebhook for AppAdmin at meta_leader => webhooks::update(api, &admin.app, request).await,
@@ -168,16 +171,16 @@ admin_table! { |api, node, admin, metadata, request|
     SetKafkaSink for AppAdmin at meta_leader => kafka::set(api, &metadata, &admin.app, request).await,
     GetAppUsage for AppAdmin => crate::cluster::quota::usage(node, &admin.app).await,
     GetSearchStatus for AppAdmin at meta_leader =>
-        super::search::status(api, &admin, api.is_confined(&metadata)).await,
-    ChangeSearch for AppAdmin at meta_leader => super::search::change(api, &admin.app, &request).await,
-    CreateBot for AppAdmin at meta_leader => Box::pin(super::bots::create(api, &admin, request)).await,
-    ListBots for AppAdmin at meta_leader => super::bots::list(api, &admin.app, request).await,
-    UpdateBot for AppAdmin at meta_leader => super::bots::update(api, &admin.app, request).await,
+        super::integrations::search::status(api, &admin, api.is_confined(&metadata)).await,
+    ChangeSearch for AppAdmin at meta_leader => super::integrations::search::change(api, &admin.app, &request).await,
+    CreateBot for AppAdmin at meta_leader => Box::pin(super::integrations::bots::create(api, &admin, request)).await,
+    ListBots for AppAdmin at meta_leader => super::integrations::bots::list(api, &admin.app, request).await,
+    UpdateBot for AppAdmin at meta_leader => super::integrations::bots::update(api, &admin.app, request).await,
     ReplaceBotToken for AppAdmin at meta_leader =>
-        super::bots::replace_token(api, &admin.app, request).await,
+        super::integrations::bots::replace_token(api, &admin.app, request).await,
     GetBotAddress for AppAdmin at meta_leader =>
-        Box::pin(super::bots::address(api, &admin.app, request)).await,
-    RemoveBot for AppAdmin at meta_leader => super::bots::remove(api, &admin.app, &request.user).await,
+        Box::pin(super::integrations::bots::address(api, &admin.app, request)).await,
+    RemoveBot for AppAdmin at meta_leader => super::integrations::bots::remove(api, &admin.app, &request.user).await,
     ListConnected for AppAdmin => Ok(inspect::connected(api, &admin).await),
 }
 

@@ -12,7 +12,7 @@ use stentor_proto::{
 };
 
 use super::{Api, meta};
-use crate::{cluster::split_planner, node::Node};
+use crate::{cluster::placement::split_planner, node::Node};
 
 /// The stored settings, by a linearizable read.
 pub(super) async fn get(node: &Node) -> Result<AutoSplit, Refusal> {

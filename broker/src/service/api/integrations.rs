@@ -1,6 +1,15 @@
 //! Reads and changes an app's integrations: webhooks, push credentials, filters, bots. `get` and `change` run on the leader of
 //! the meta shard.
 
+pub(super) mod bots;
+pub(super) mod content_checks;
+pub(super) mod payment_provider;
+pub(super) mod push;
+pub(super) mod push_providers;
+pub(super) mod search;
+pub(super) mod url_password;
+pub(super) mod webhooks;
+
 use std::time::Duration;
 
 use stentor_engine::{command, meta::integrations_key, rows::Row};

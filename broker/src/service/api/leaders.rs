@@ -22,7 +22,7 @@ use tonic::{
 
 use super::{Api, apps, because, placement, refused};
 use crate::{
-    cluster::{moves, parking, upgrade},
+    cluster::{leaders::parking, placement::moves, upgrade},
     node::Node,
     replica::shard::HostedShard,
     status,

@@ -6,8 +6,6 @@ mod app_config;
 mod apps;
 mod auto_split;
 mod backup;
-mod bots;
-mod content_checks;
 mod erase;
 mod import;
 mod inspect;
@@ -18,21 +16,15 @@ mod levels;
 mod list_users;
 mod meta;
 mod operator;
-mod payment_provider;
 mod placement;
-mod push;
-mod push_providers;
 mod remove_app;
 mod reports;
 mod revoke;
 mod safeguards;
 mod scrub;
-mod search;
 mod status;
 mod suspend;
 mod token_rules;
-mod url_password;
-mod webhooks;
 
 use std::{ops::RangeInclusive, sync::Arc};
 
@@ -55,6 +47,7 @@ use stentor_transport::{
 use tokio::time::Instant;
 use tonic::Status;
 
+use self::integrations::push;
 use crate::{
     node::{Node, router},
     status::from_refusal,

@@ -12,7 +12,7 @@ use stentor_proto::{
 };
 
 use crate::{
-    cluster::operator_moves::{self, Outlook},
+    cluster::placement::operator_moves::{self, Outlook},
     node::{Node, meta_view::MetaView},
 };
 

@@ -21,7 +21,10 @@ use tonic::{Status, metadata::MetadataMap};
 use super::{Api, because};
 use crate::{
     base::raft::LEASE,
-    cluster::{gossip_key, membership, replication},
+    cluster::{
+        gossip_key,
+        placement::{membership, replication},
+    },
     node::meta_view::MetaView,
     replica::{parked::Parking, shard::HostedShard},
 };

@@ -209,7 +209,7 @@ impl Cluster {
                 restoring: self.restoring(&page),
                 is_restoring_all: page.restoring != 0,
                 restoring_apps: page.restoring_apps.into_iter().map(|it| it.app).collect(),
-                safeguards: crate::safeguards::names(page.safeguards.unwrap_or_default(), true),
+                safeguards: crate::cluster::safeguards::names(page.safeguards.unwrap_or_default(), true),
                 now_ms: 0,
             });
         }

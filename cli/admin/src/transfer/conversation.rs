@@ -10,10 +10,10 @@ use stentor_engine::{
     apply::LEVEL,
     command,
     conversation::{
-        change_details, default_role, encryption,
-        forget::Named,
+        change_details, default_role,
+        deletion::{forget::Named, leaving::Leaving},
+        encryption,
         guard::Recount,
-        leaving::Leaving,
         relate::{self, poll},
     },
     fields,

@@ -60,7 +60,7 @@ pub(super) async fn look(args: &ContextArgs) -> Vec<Finding> {
 /// `None` if the call fails.
 async fn safeguards(api: &Api) -> Option<Finding> {
     let safeguards = api.call::<admin::GetSafeguards>(GetSafeguardsRequest {}).await.ok()?;
-    let off = stentor_cli_admin::safeguards::names(safeguards, false);
+    let off = stentor_cli_admin::cluster::safeguards::names(safeguards, false);
     let figure = if off.is_empty() { "all are on".to_owned() } else { format!("off: {}", off.join(", ")) };
     let options: Vec<_> = off.iter().map(|name| format!("--{name} on")).collect();
     Some(Finding::new("safeguards", State::of(false, !off.is_empty()), figure).explained(
@@ -75,7 +75,7 @@ async fn safeguards(api: &Api) -> Option<Finding> {
 /// `None` if the cluster has no search index.
 async fn search(api: &Api) -> Option<Finding> {
     let status = api.call::<admin::GetSearchStatus>(Default::default()).await.ok().filter(|it| it.state != "none")?;
-    let figure = stentor_cli_admin::search::in_words(&status);
+    let figure = stentor_cli_admin::integrations::search::in_words(&status);
     Some(match status.engine == "embedded" && status.nodes.len() > 1 {
         true => Finding::new("search", State::of(false, true), figure).explained(
             "Each of these nodes indexes all messages, and the feed's lag shows only the fastest.",

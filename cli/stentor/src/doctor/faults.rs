@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use stentor_cli_admin::region;
+use stentor_cli_admin::cluster::region;
 use stentor_engine::health::in_short;
 use stentor_proto::{
     ids::ShardId,

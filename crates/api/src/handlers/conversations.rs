@@ -2,6 +2,13 @@
 //!
 //! The conversation's shard decides what the caller may see. The user's own list can be stale and never grants access.
 
+pub(super) mod creation;
+pub(super) mod deletion;
+pub(super) mod guard;
+pub(super) mod invitations;
+pub(super) mod public;
+pub(super) mod subscribers;
+
 use futures_util::{StreamExt, future::join, stream};
 use stentor_engine::{access::inbox::is_hidden, command, effect::Outcome, limits};
 use stentor_proto::{
@@ -17,7 +24,7 @@ use stentor_proto::{
 };
 use stentor_transport::{Host, token::Claims};
 
-use super::{Handlers, actor, client_key, conversation_id, fresh_id, user_id, views::fitting};
+use super::{Handlers, actor, client_key, conversation_id, fresh_id, user_id, users::views::fitting};
 use crate::Repeats;
 
 /// Descriptions that one list asks for at a time.

@@ -1,5 +1,8 @@
 //! The methods of `Encryption` that change a conversation: the switch, commits, annotations and confirmations of Welcomes.
 
+pub(super) mod keys;
+pub(super) mod resend;
+
 use stentor_engine::{command, effect::Outcome};
 use stentor_proto::{
     Bytes,

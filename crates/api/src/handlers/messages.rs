@@ -1,5 +1,11 @@
 //! Sends messages, and reads history, receipt counts and a device's send state.
 
+pub(super) mod batches;
+pub(super) mod cards;
+pub(super) mod pipeline;
+pub(super) mod relations;
+pub(super) mod schedule;
+
 use stentor_engine::{command, conversation::extras, effect::Outcome, limits, session::signals};
 use stentor_proto::{
     ids::{AppId, ConversationId},

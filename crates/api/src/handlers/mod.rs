@@ -1,56 +1,28 @@
 //! The implementations of the API's methods, and their shared helpers. Callers are already authenticated; the shards
 //! authorize them.
 
-mod avatars;
-mod batches;
-mod bot_access;
-mod bot_address;
-mod bot_inbox;
-mod cards;
-mod contacts;
+mod bots;
 mod conversations;
-mod creation;
-mod deletion;
-mod directory;
 mod encryption;
 mod feed;
 mod files;
 pub(crate) mod groups;
-mod guard;
 mod inbox;
-mod invitations;
-mod keys;
 mod labels;
 mod messages;
-mod mini_apps;
 pub(crate) mod partial;
-mod passwords;
-mod payments;
-mod pipeline;
-mod presence;
-mod profile_watch;
-mod profiles;
-mod public;
 mod push;
 pub(crate) mod query;
 mod reach;
-mod relations;
 mod reports;
-mod resend;
 mod rtc;
-mod schedule;
 pub(crate) mod search;
-mod sign_in;
 mod splits;
-mod subscribers;
 mod users;
-mod views;
-mod watch;
 
 pub use encryption::member_id;
-pub use profile_watch::ProfileWatch;
 pub use rtc::RtcCounters;
-pub use watch::PresenceChanges;
+pub use users::{profile_watch::ProfileWatch, watch::PresenceChanges};
 
 use std::{collections::BTreeMap, sync::Arc};
 

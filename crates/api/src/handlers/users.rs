@@ -3,6 +3,17 @@
 //! A cursor never moves past the last event that the caller may see, and moving it never supersedes the device's
 //! session.
 
+pub(super) mod avatars;
+pub(super) mod contacts;
+pub(super) mod directory;
+pub(super) mod passwords;
+pub(super) mod presence;
+pub(super) mod profile_watch;
+pub(super) mod profiles;
+pub(super) mod sign_in;
+pub(super) mod views;
+pub(super) mod watch;
+
 use std::collections::BTreeMap;
 
 use stentor_engine::{command, effect::Outcome, limits};

@@ -7,7 +7,7 @@ use stentor_proto::{
 };
 
 use super::{Segment, View};
-use crate::conversation::erase::stretch_of;
+use crate::conversation::deletion::erase::stretch_of;
 
 /// Whether a user has hidden a conversation, and no message or call has arrived since.
 pub fn is_hidden(view: Option<&ConversationView>, last_message_seq: u64, last_call_seq: u64) -> bool {

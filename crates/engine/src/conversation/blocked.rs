@@ -78,7 +78,7 @@ mod tests {
     use super::*;
     use crate::{
         apply::LEVEL,
-        conversation::{receive::receive, relate::relate},
+        conversation::{read_state::receive::receive, relate::relate},
         rows::MemoryRows,
         samples::{app, user},
     };

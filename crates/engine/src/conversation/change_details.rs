@@ -14,12 +14,12 @@ use stentor_proto::{
 
 use super::{
     accepted, client_id,
+    deletion::expire,
     encryption::{enable::is_space, is_encrypted},
-    expire,
     guard::rights_of,
     load, next_header, prefetch_actor,
     send::crc_of,
-    vanish,
+    timers::vanish,
 };
 use crate::{
     apply::{ApplyError, Txn},

@@ -283,7 +283,7 @@ fn write_subject<R: Rows>(
     let joined = Stay { from: public::first_seen(first, subject.public_from, head, &subject.stays).0, to: 0 };
     if change.change() == Change::Add {
         subject.gate.open(txn, entity, user);
-        super::mentions::joined(txn, entity, user, (head, joined));
+        super::read_state::mentions::joined(txn, entity, user, (head, joined));
     }
     if !subject.known {
         let row = ParticipantRow { role: role as i32, stays: vec![joined], ..ParticipantRow::default() };

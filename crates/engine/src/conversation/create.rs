@@ -100,7 +100,7 @@ impl Operation for Create {
             return Err(Reason::BadId.into());
         }
         setup::check_request(self)?;
-        let deleted = super::delete::predecessor(txn, &entity)?;
+        let deleted = super::deletion::delete::predecessor(txn, &entity)?;
         let is_encrypted = enable::at_creation(self, &deleted)?;
         let insert = keys::admit(txn, &entity, actor, key, hash)??;
         // A conversation of this id may have been lost in a rescue, and devices remember its seqs.

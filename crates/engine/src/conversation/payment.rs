@@ -18,7 +18,7 @@ use stentor_proto::{
 };
 use twox_hash::XxHash3_64;
 
-use super::{accepted, encryption, erase, guard::rights_of, load, next_header, relate::view, send::crc_of};
+use super::{accepted, deletion::erase, encryption, guard::rights_of, load, next_header, relate::view, send::crc_of};
 use crate::{
     apply::Txn,
     command,

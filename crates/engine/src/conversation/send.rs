@@ -21,7 +21,7 @@ use super::{
     accepted, client_id, encryption, extras,
     guard::Voice,
     head, next_header, prefetch_client_key,
-    vanish::{self, Vanishes},
+    timers::vanish::{self, Vanishes},
 };
 use crate::{
     apply::{ApplyError, Context, LEVEL, RUNS, Txn},

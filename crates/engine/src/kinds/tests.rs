@@ -19,7 +19,7 @@ use super::*;
 use crate::{
     apply::LEVEL,
     command,
-    conversation::{expire, forget},
+    conversation::deletion::{expire, forget},
     effect::Outcome,
     key::{Class, Entity, RowKey},
     rows::MemoryRows,

@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     apply::Txn,
-    conversation::forget,
+    conversation::deletion::forget,
     effect::Outcome,
     key::{Class, Kind},
     operation::{Operation, Scope, Stop, id},

@@ -11,7 +11,7 @@ use super::retention_key;
 use crate::{
     apply::{ApplyError, Txn},
     command,
-    conversation::expire,
+    conversation::deletion::expire,
     effect::Outcome,
     operation::{Operation, Scope, id},
     rows::Rows,

@@ -9,7 +9,7 @@ use stentor_proto::{
 use crate::{
     apply::{ApplyError, Txn},
     command,
-    conversation::forget::AT_ONCE,
+    conversation::deletion::forget::AT_ONCE,
     effect::Outcome,
     key::{Entity, Kind, RowKey},
     kinds::Erasure,

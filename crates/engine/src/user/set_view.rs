@@ -14,7 +14,7 @@ use super::{conversation_key, draft_key, user_key};
 use crate::{
     apply::{ApplyError, Txn},
     command,
-    conversation::{delete_for_me::MAX_DELETED, send::crc_of},
+    conversation::{deletion::delete_for_me::MAX_DELETED, send::crc_of},
     effect::Outcome,
     key::{Entity, RowKey},
     operation::{Operation, Scope, Stop, id},

@@ -1,7 +1,7 @@
 //! Computes the times by which the index orders a conversation for retention.
 
 use stentor_engine::{
-    conversation::expire::cutoff_ms,
+    conversation::deletion::expire::cutoff_ms,
     key::{Entity, RowKey},
     rows::Row,
 };

@@ -198,7 +198,7 @@ pub(crate) async fn restore_settings(
             let integrations = Integrations::decode(settings.integrations);
             let mut integrations =
                 integrations.map_err(|error| Reason::Malformed.with(format!("`integrations`: {error}")))?;
-            crate::service::api::bots::check_restored(api, &app, &integrations)?;
+            crate::service::api::integrations::bots::check_restored(api, &app, &integrations)?;
             // An app's admin could otherwise remove the record of their own acts.
             if !api.may_set_limits(metadata) && (1..DEFAULT_RETENTION_MS).contains(&integrations.audit_retention_ms) {
                 (integrations.audit_retention_ms, skipped) = (0, true);

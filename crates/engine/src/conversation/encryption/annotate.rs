@@ -14,7 +14,8 @@ use crate::{
     apply::Txn,
     command,
     conversation::{
-        accepted, client_id, erase, guard::rights_of, load, next_header, prefetch_actor, relate::view, send::crc_of,
+        accepted, client_id, deletion::erase, guard::rights_of, load, next_header, prefetch_actor, relate::view,
+        send::crc_of,
     },
     dedup::client_id::{self as keys, Known},
     effect::Outcome,

@@ -15,7 +15,7 @@ use crate::{
     access,
     apply::Txn,
     command,
-    conversation::{load, prefetch_actor, receive::position},
+    conversation::{load, prefetch_actor, read_state::receive::position},
     effect::Outcome,
     key::{Entity, RowKey},
     operation::{Operation, Scope, Stop, check_actor},

@@ -12,7 +12,7 @@ use stentor_proto::{
 use crate::{
     apply::{ApplyError, Txn},
     command,
-    conversation::forget::AT_ONCE,
+    conversation::deletion::forget::AT_ONCE,
     effect::{Effect, Outcome},
     key::{Entity, Kind, RowKey},
     operation::{Operation, Scope},

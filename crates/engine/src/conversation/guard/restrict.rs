@@ -16,7 +16,7 @@ use crate::{
         change_participant::{Subject, judge_remove, write},
         prefetch_actor,
         rtc::Expulsion,
-        schedule::Queue,
+        timers::schedule::Queue,
     },
     dedup::client_id as keys,
     effect::Outcome,

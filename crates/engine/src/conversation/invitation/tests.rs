@@ -10,7 +10,7 @@ use stentor_proto::{
 use super::*;
 use crate::{
     apply::LEVEL,
-    conversation::{receive::receive, relate::relate},
+    conversation::{read_state::receive::receive, relate::relate},
     rows::MemoryRows,
     samples::{app, user},
 };

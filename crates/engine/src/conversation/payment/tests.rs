@@ -11,7 +11,7 @@ use stentor_proto::{
 
 use super::*;
 use crate::{
-    conversation::{cold, forget},
+    conversation::{cold, deletion::forget},
     rows::{MemoryRows, Row},
 };
 

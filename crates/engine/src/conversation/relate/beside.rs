@@ -6,7 +6,7 @@ use stentor_proto::{
     reason::Reason,
 };
 
-use crate::{apply::Txn, conversation::erase::Erasing, key::Entity, operation::Stop, rows::Rows, state};
+use crate::{apply::Txn, conversation::deletion::erase::Erasing, key::Entity, operation::Stop, rows::Rows, state};
 
 /// Pinned messages of a conversation. Frozen: another value needs a new apply level.
 const PINS: usize = 100;

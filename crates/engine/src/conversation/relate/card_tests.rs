@@ -11,7 +11,7 @@ use super::*;
 use crate::{
     apply::LEVEL,
     command,
-    conversation::{forget, relate, reminder::remind},
+    conversation::{deletion::forget, relate, timers::reminder::remind},
     effect::Outcome,
     rows::{MemoryRows, Row},
     samples::{app, tea_id},

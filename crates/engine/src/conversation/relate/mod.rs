@@ -22,14 +22,16 @@ use stentor_proto::{
 
 use self::beside::{Also, Beside};
 use super::{
-    accepted, client_id, encryption, erase, extras,
+    accepted, client_id,
+    deletion::erase,
+    encryption, extras,
     files::{removal::Removal, replace::Replacement},
     guard::rights_of,
     live::{self, Budget},
-    load,
-    mentions::Mentioned,
-    next_header, prefetch_actor, reminder,
+    load, next_header, prefetch_actor,
+    read_state::mentions::Mentioned,
     send::crc_of,
+    timers::reminder,
 };
 use crate::{
     access::{self, View},

@@ -11,9 +11,9 @@ use crate::{
     apply::{ApplyError, Txn},
     conversation::{
         files::attach::Attaching,
-        mentions::Mentioned,
+        read_state::mentions::Mentioned,
         relate::reply::Answered,
-        vanish::{Vanishes, Vanishing},
+        timers::vanish::{Vanishes, Vanishing},
     },
     key::Entity,
     rows::Rows,

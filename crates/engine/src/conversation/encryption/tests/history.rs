@@ -8,7 +8,7 @@ use stentor_proto::internal::{
 use super::*;
 use crate::{
     access::{Segment, View},
-    conversation::{forget, purge},
+    conversation::deletion::{forget, purge},
     key::RowKey,
     kinds::Backup,
 };

@@ -8,7 +8,10 @@ use stentor_proto::{
 };
 
 use super::*;
-use crate::conversation::{encryption::waiting, receive::position, tally};
+use crate::conversation::{
+    encryption::waiting,
+    read_state::{receive::position, tally},
+};
 
 /// Ann's messages have the seqs 5 to 8.
 fn chat() -> Chat {

@@ -1,0 +1,70 @@
+//! Lists a user's devices, and reads their passwords, the user's status and last visit.
+
+use stentor_engine::{
+    apply::LEVEL,
+    key::{Entity, Kind, RowKey},
+    rows::Row,
+    rules::Rules,
+    user,
+};
+use stentor_proto::{
+    internal::{DevicePasswordsRequest, DevicePasswordsRow, DeviceRow, LastPresence, LastPresenceDone},
+    reason::Reason,
+    v1::{Device, ListDevicesRequest, ListDevicesResponse},
+};
+
+use crate::{
+    query::{Context, Query, access::Caller, paging::sub, reader::NotRead},
+    replica::shard::HostedShard,
+};
+
+/// The API resolves the request's `user` and sends the lookup in that user's name.
+impl Query for ListDevicesRequest {
+    type Response = ListDevicesResponse;
+    type Access = Caller;
+
+    async fn run(&self, cx: Context<'_>, Caller(user): Caller) -> Result<Self::Response, NotRead> {
+        let device = |(device, DeviceRow { session_no, registered_ms, .. })| Device {
+            device,
+            session_no,
+            registered_ms,
+            ..Device::default()
+        };
+        Ok(ListDevicesResponse { devices: device_rows(cx.hosted, &user).await?.into_iter().map(device).collect() })
+    }
+}
+
+/// Only nodes send it.
+impl Query for DevicePasswordsRequest {
+    type Response = DevicePasswordsRow;
+    type Access = Caller;
+
+    async fn run(&self, cx: Context<'_>, Caller(user): Caller) -> Result<Self::Response, NotRead> {
+        let row = cx.hosted.reader.row(&user::password::passwords_key(&user)).await?;
+        Ok(if let Some(Row::DevicePasswords(row)) = row { row } else { DevicePasswordsRow::default() })
+    }
+}
+
+impl Query for LastPresence {
+    type Response = LastPresenceDone;
+    type Access = Caller;
+
+    async fn run(&self, cx: Context<'_>, Caller(user): Caller) -> Result<Self::Response, NotRead> {
+        let used = device_rows(cx.hosted, &user).await?.into_iter().map(|(_, row)| row.used_ms.max(row.registered_ms));
+        let status = match cx.hosted.reader.row(&user::user_key(&user)).await? {
+            Some(Row::User(user)) => user.status.map(|status| *status),
+            _ => None,
+        };
+        Ok(LastPresenceDone { seen_ms: used.max().unwrap_or_default(), status })
+    }
+}
+
+async fn device_rows(hosted: &HostedShard, user: &Entity) -> Result<Vec<(String, DeviceRow)>, NotRead> {
+    let of = user.key(Kind::Device, &[]);
+    let rows = hosted.reader.scan(of.as_bytes(), None, Rules::at(LEVEL).devices as usize).await?;
+    let device = |(key, row): (RowKey, Row)| match row {
+        Row::Device(row) => Ok((sub(&key)?, *row)),
+        _ => Err(Reason::Internal.into()),
+    };
+    rows.into_iter().map(device).collect()
+}

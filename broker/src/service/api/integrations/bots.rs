@@ -1,0 +1,164 @@
+//! The admin calls for bots, which run on the leader of the meta shard, and the changes that any broker makes to them.
+
+use futures_util::{StreamExt, TryStreamExt, stream};
+use stentor_api::Cluster;
+use stentor_engine::bot::{audience, registry, scope};
+use stentor_proto::{
+    ids::{AppId, ClientId, UserId},
+    internal::{ChangeBotWebhook, Integrations, StoredBot},
+    reason::Reason,
+    v1::{
+        Bot, BotAddress, BotWithToken, CreateBotRequest, GetBotAddressRequest, ListBotsRequest, ListBotsResponse,
+        Profile, Refusal, RemoveBotResponse, ReplaceBotTokenRequest, UpdateBotRequest, UpdateProfileRequest,
+    },
+};
+use stentor_transport::token::{Claims, bot};
+
+use crate::service::api::{Api, integrations};
+
+/// Inboxes that a list reads at a time.
+const INBOXES_AT_ONCE: usize = 16;
+
+/// The secret from which a request's token derives. With `purpose`, a replacement never repeats a creation.
+fn request_key(api: &Api, purpose: &str, client_id: &str) -> Result<String, Refusal> {
+    Ok(match client_id {
+        "" => format!("{purpose}/{:032x}", api.host().random::<u128>()),
+        _ => format!("{purpose}/{}", ClientId::from_field("clientId", client_id)?.as_str()),
+    })
+}
+
+fn with_token(stored: &StoredBot, key: &str) -> BotWithToken {
+    let shown = registry::shown(stored);
+    BotWithToken { token: bot::token(shown.number, &stored.salt, key), bot: Some(shown) }
+}
+
+fn unused_number(api: &Api) -> Result<u64, Refusal> {
+    let mut drawn = (0..8).map(|_| registry::number(api.host().random()));
+    drawn.find(|&number| api.keys().bot_by_number(number).is_none()).ok_or_else(|| Reason::Internal.refusal())
+}
+
+pub(in crate::service::api) async fn create(
+    api: &Api,
+    admin: &Claims,
+    request: CreateBotRequest,
+) -> Result<BotWithToken, Refusal> {
+    let (app, handlers, user) = (&admin.app, api.handlers(), UserId::from_field("user", &request.user)?);
+    let (scopes, origins) = (registry::scopes(&request.scopes)?, registry::origins(&request.origins)?);
+    let (key, number) = (request_key(api, "create", &request.client_id)?, unused_number(api)?);
+    let made =
+        Bot { user: user.to_string(), number, scopes, origins, created_ms: api.node.wall_ms(), ..Bot::default() };
+    let new = StoredBot { bot: Some(made), ..bot::secrets(number, &api.host().random::<[u8; 16]>(), &key) };
+    let mut known = integrations::get(api, app).await?;
+    if scope::find(&known, user.as_str()).is_none() {
+        // All that can be refused comes before the first write.
+        registry::create(&mut known, &new)?;
+        registry::check(&known)?;
+        handlers.check_new_bot(app, &user).await?;
+        // The name also puts the bot into the directory.
+        let name = Some(request.name).filter(|name| !name.is_empty()).unwrap_or_else(|| user.to_string());
+        let profile = Some(Profile { name: Some(name), ..Profile::default() });
+        handlers.update_profile(admin, UpdateProfileRequest { user: user.to_string(), profile }).await?;
+        // A removal that was interrupted may have left one.
+        handlers.remove_inbox(app, &user).await?;
+        // Before the bot exists, so that it misses no message.
+        handlers.open_consumer(app, audience::CONSUMER).await?;
+    }
+    let stored = integrations::change(api, app, |all| registry::create(all, &new)).await?;
+    api.node.gossip.profile_changed(app.as_str(), user.as_str());
+    Ok(with_token(&stored, &key))
+}
+
+pub(in crate::service::api) async fn list(
+    api: &Api,
+    app: &AppId,
+    request: ListBotsRequest,
+) -> Result<ListBotsResponse, Refusal> {
+    let bots: Vec<Bot> = integrations::get(api, app).await?.bots.iter().map(registry::shown).collect();
+    let handlers = &api.handlers();
+    let read = |user: String| async move {
+        let (_, inbox) = handlers.inbox_state(app, &UserId::from_field("user", &user)?).await?;
+        Ok::<_, Refusal>((user, inbox))
+    };
+    let reads: Vec<_> = bots.iter().filter(|_| request.with_inboxes).map(|bot| read(bot.user.clone())).collect();
+    let inboxes = stream::iter(reads).buffer_unordered(INBOXES_AT_ONCE).try_collect().await?;
+    Ok(ListBotsResponse { bots, inboxes })
+}
+
+pub(in crate::service::api) async fn update(api: &Api, app: &AppId, request: UpdateBotRequest) -> Result<Bot, Refusal> {
+    let stored = integrations::change(api, app, |all| registry::update(all, &request)).await?;
+    Ok(registry::shown(&stored))
+}
+
+pub(in crate::service::api) async fn replace_token(
+    api: &Api,
+    app: &AppId,
+    request: ReplaceBotTokenRequest,
+) -> Result<BotWithToken, Refusal> {
+    let (key, salt) = (request_key(api, "replace", &request.client_id)?, api.host().random::<[u8; 16]>());
+    let replace =
+        |all: &mut Integrations| registry::replace_token(all, &request.user, |it| bot::secrets(it, &salt, &key));
+    Ok(with_token(&integrations::change(api, app, replace).await?, &key))
+}
+
+pub(in crate::service::api) async fn address(
+    api: &Api,
+    app: &AppId,
+    request: GetBotAddressRequest,
+) -> Result<BotAddress, Refusal> {
+    let all = integrations::get(api, app).await?;
+    let stored = scope::find(&all, &request.user).ok_or_else(|| scope::unknown(&request.user))?;
+    api.handlers().bot_address(app, stored, request).await
+}
+
+pub(in crate::service::api) async fn remove(api: &Api, app: &AppId, user: &str) -> Result<RemoveBotResponse, Refusal> {
+    let user = UserId::from_field("user", user)?;
+    let remove = |all: &mut Integrations| {
+        registry::remove(all, user.as_str());
+        Ok(())
+    };
+    integrations::change(api, app, remove).await?;
+    api.node.gossip.profile_changed(app.as_str(), user.as_str());
+    api.handlers().mark_removed_bot(app, &user).await?;
+    api.handlers().remove_inbox(app, &user).await.map(|()| RemoveBotResponse {})
+}
+
+/// Removes the bot of a user id that is about to be erased. The erasure removes its inbox.
+pub(in crate::service::api) async fn forget(api: &Api, app: &AppId, user: &str) -> Result<(), Refusal> {
+    if scope::find(&api.keys().integrations(app), user).is_none() {
+        return Ok(());
+    }
+    let remove = |all: &mut Integrations| {
+        registry::remove(all, user);
+        Ok(())
+    };
+    integrations::change_anywhere(api, app, remove).await.map(drop)
+}
+
+/// Refuses to revoke a bot's token: a revocation ends, and that token does not.
+pub(in crate::service::api) fn check_revocable(api: &Api, app: &AppId, user: &str, token: &str) -> Result<(), Refusal> {
+    let problem = if bot::number_of(token).is_some() {
+        "`token` is a bot's"
+    } else if scope::find(&api.keys().integrations(app), user).is_some() {
+        "`user` is a bot"
+    } else {
+        return Ok(());
+    };
+    Err(Reason::Malformed.with(format!("{problem}; use `Admin/ReplaceBotToken` (`stentor admin bot token`)")))
+}
+
+/// Refuses the bots of a backup if another app's bot has one of their numbers, whose token and addresses they would hide.
+pub(in crate::service::api) fn check_restored(api: &Api, app: &AppId, restored: &Integrations) -> Result<(), Refusal> {
+    let mut numbers = restored.bots.iter().filter_map(|stored| Some(stored.bot.as_ref()?.number));
+    match numbers.find(|&number| api.keys().bot_by_number(number).is_some_and(|(owner, _)| owner != *app)) {
+        Some(number) => Err(Reason::AlreadyExists.with(format!("another app has a bot with the number {number}"))),
+        None => Ok(()),
+    }
+}
+
+impl Api {
+    /// The caller has checked the bot's token and the webhook. It returns the version of the app's integrations.
+    pub(in crate::service::api) async fn commit_bot_webhook(&self, change: ChangeBotWebhook) -> Result<u64, Refusal> {
+        let app = AppId::from_field("app", &change.app)?;
+        integrations::change_anywhere(self, &app, |all| registry::set_webhook(all, &change)).await.map(|done| done.1)
+    }
+}
