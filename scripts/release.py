@@ -23,7 +23,17 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
 VERSION: str = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
-RUST_SDK = ("client", "proto", "crates/engine", "client/mls", "crates/transport")
+RUST_SDK = (
+    "client",
+    "client/mls",
+    "proto",
+    "crates/flow",
+    "crates/session",
+    "crates/transport",
+    "crates/engine/content",
+    # The SDK does not compile it, but Cargo reads the manifest of an optional dependency.
+    "crates/engine",
+)
 NOT_CHECKED = "NOT CHECKED"
 
 # The content of an archive, by path.

@@ -20,7 +20,12 @@ CRATES = (
     "client/mls/build.rs",
     "client/mls/proto",
 )
-OWN = (*CRATES, "proto/proto/stentor/device", "crates/engine/src/entities.rs", "crates/engine/src/fields.rs")
+OWN = (
+    *CRATES,
+    "proto/proto/stentor/device",
+    "crates/engine/content/src/entities.rs",
+    "crates/engine/content/src/fields.rs",
+)
 # It uses parts of these.
 SHARED = ("proto/src", "proto/build.rs", "proto/proto/stentor/v1")
 BUILD = (
@@ -33,7 +38,10 @@ MANIFESTS = ("Cargo.toml", "client/mls/Cargo.toml", "proto/Cargo.toml")
 
 TEST = re.compile(r"[/_]test(s|ing)(/|\.rs$)")
 TOKEN = re.compile(r"""//[^\n]*|/\*.*?\*/|(b?r(#*)".*?"\2|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])'|\w+|::|\S)""", re.DOTALL)
-DISABLED = (["#", "[", "cfg", "(", "test", ")", "]"], ["#", "[", "cfg", "(", "feature", "=", '"server"', ")", "]"])
+DISABLED = (
+    ["#", "[", "cfg", "(", "test", ")", "]"],
+    *(["#", "[", "cfg", "(", "feature", "=", name, ")", "]"] for name in ('"server"', '"buttons"')),
+)
 REASON = re.compile(r'(\w+) = \d+ , "(\w+)" , (?:true|false) , "(?:\\.|[^"\\])*" ; ')
 INTERNAL = re.compile(r'"stentor/internal/[^"]*" , |\. boxed \( "\.stentor\.internal\.[^"]*" \) ')
 

@@ -8,10 +8,8 @@ use std::{
 };
 
 use futures_util::{FutureExt, future::join_all};
-use stentor_engine::{
-    health::{NEWS, in_short},
-    limits,
-};
+use stentor_control::health::{NEWS, in_short};
+use stentor_flow::limits;
 use stentor_gossip::Gossip;
 use stentor_proto::{
     ids::{META_SHARD, ShardId},
@@ -93,7 +91,7 @@ pub async fn start(config: BrokerConfig) -> Result<Broker, StartError> {
 pub async fn start_in(mut environment: Environment, config: BrokerConfig) -> Result<Broker, StartError> {
     config.check()?;
     config.outbound.check()?;
-    environment.host = environment.host.with_cluster_time(stentor_engine::cluster_time::AGREEMENT_MS);
+    environment.host = environment.host.with_cluster_time(stentor_control::cluster_time::AGREEMENT_MS);
     let host = environment.host.clone();
     let listeners = Listeners {
         peer: listen(&host, "peer_listen", &config.peer_listen).await?,

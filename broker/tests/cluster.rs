@@ -6,7 +6,7 @@ use crate::support;
 use std::time::Duration;
 
 use futures_util::StreamExt;
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes,
     ids::ConversationId,

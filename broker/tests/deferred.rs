@@ -2,7 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use stentor_engine::{command, conversation::read_state::receive::receive, effect::Outcome, limits};
+use stentor_engine::{command, conversation::read_state::receive::receive, effect::Outcome};
+use stentor_flow::limits;
 use stentor_proto::{
     Message,
     ids::{AppId, ConversationId, DeviceId, Seq, SessionNo, UserId},

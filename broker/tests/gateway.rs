@@ -3,7 +3,7 @@
 
 use crate::support;
 
-use stentor_engine::{command, session::client::credit_cost};
+use stentor_engine::command;
 use stentor_proto::{
     Bytes,
     ids::{AppId, ConversationId, DeviceId, UserId},
@@ -17,6 +17,7 @@ use stentor_proto::{
         users_client::UsersClient,
     },
 };
+use stentor_session::client::credit_cost;
 use stentor_transport::view::{Decoder, Settings};
 use support::{APP, Cluster, Gateway, eventually};
 

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use stentor_broker::{Environment, Observer};
-use stentor_engine::{effect::Applied, limits::TASK_WINDOW};
+use stentor_engine::effect::Applied;
+use stentor_flow::limits::TASK_WINDOW;
 use stentor_proto::{
     ids::{ConversationId, ReplicaId, ShardId, Slot, UserId},
     v1::{

@@ -6,8 +6,9 @@ use std::{
     time::Duration,
 };
 
-use stentor_engine::{limits, session::client::Config};
+use stentor_flow::limits;
 use stentor_proto::ids::ConversationId;
+use stentor_session::client::Config;
 use stentor_transport::{Host, tls::ClientTls};
 use tokio::{
     sync::{Semaphore, mpsc, oneshot},

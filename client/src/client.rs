@@ -135,7 +135,7 @@ impl Client {
         let SendOptions { reply_to, entities, vanish_after, vanish_from_read } = options;
         let entities = checked(entities, &message)?;
         let crate::Extras { fields, silent, system, files } = extras;
-        stentor_engine::fields::check(&fields, &entities).map_err(|refusal| ClientError::Refused(refusal.into()))?;
+        stentor_content::fields::check(&fields, &entities).map_err(|refusal| ClientError::Refused(refusal.into()))?;
         let (reply_to, vanish_after_ms) = (reply_to.map_or(0, |seq| seq.0), access::ms(vanish_after));
         Ok(v1::Send {
             reply_to,

@@ -4,7 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use stentor_engine::entities::{POLL_OPTIONS, is_link};
+use stentor_content::entities::{POLL_OPTIONS, is_link};
 
 use crate::{ClientError, Message};
 

@@ -11,11 +11,9 @@ use std::{collections::BTreeSet, pin::pin, sync::Arc, time::Duration};
 
 use bytes::{Bytes, BytesMut};
 use futures_util::{FutureExt, future::OptionFuture};
-use stentor_engine::{
-    limits,
-    session::client::{Config, DeviceSession, Full, Start, Vigil},
-};
+use stentor_flow::limits;
 use stentor_proto::v1;
+use stentor_session::client::{Config, DeviceSession, Full, Start, Vigil};
 use tokio::{
     sync::{mpsc, oneshot},
     task::JoinHandle,

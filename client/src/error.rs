@@ -1,6 +1,6 @@
 //! The SDK's error type. An operation that may have taken effect is reported as `Unknown`, never as `Refused`.
 
-use stentor_engine::session::client::Full;
+use stentor_session::client::Full;
 use thiserror::Error;
 
 use crate::{Refusal, StoreError};

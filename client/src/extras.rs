@@ -38,13 +38,13 @@ impl Extras {
     /// Replaces the text of the message's push notification.
     #[must_use]
     pub fn push_text(self, text: impl Into<String>) -> Self {
-        self.field(stentor_engine::fields::PUSH_TEXT, text)
+        self.field(stentor_content::fields::PUSH_TEXT, text)
     }
 
     /// Suppresses the message's push notification. The message still counts as unread.
     #[must_use]
     pub fn no_push(self) -> Self {
-        self.field(stentor_engine::fields::PUSH_SILENT, "true")
+        self.field(stentor_content::fields::PUSH_SILENT, "true")
     }
 
     /// Makes the message a system message.

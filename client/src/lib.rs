@@ -78,12 +78,12 @@ pub use extras::Extras;
 pub use incoming::{From, Incoming};
 pub use message::{About, Event, Hidden, Message, Related, SendOptions, Sent, Signal, Text};
 pub use signals::SignalOptions;
-pub use stentor_engine::session::client::Full;
 pub use stentor_proto::backoff::Backoff;
 pub use stentor_proto::ids::{
     AppId, ClientId, ConversationId, DeviceId, Epoch, SendNo, Seq, SessionNo, StampMs, UserId, Version,
 };
 pub use stentor_proto::reason::Reason;
+pub use stentor_session::client::Full;
 pub use stentor_transport::{Host, tls::ClientTls};
 pub use timeline::{Timeline, TimelineOptions};
 

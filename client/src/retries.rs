@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use stentor_engine::session::client::{RetryBudget, retry_after_ms};
 use stentor_proto::{backoff::Draws, v1::Refusal};
+use stentor_session::client::{RetryBudget, retry_after_ms};
 use tokio::time::{Instant, sleep};
 
 pub(crate) struct Retries {

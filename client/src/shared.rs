@@ -11,12 +11,12 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use stentor_engine::session::client::{DeviceSession, Full, SendAnswer};
 use stentor_proto::{
     ids::{ConversationId, Seq},
     reason::Reason,
     v1::{self, request::Call, response},
 };
+use stentor_session::client::{DeviceSession, Full, SendAnswer};
 use stentor_transport::Host;
 use tokio::{
     sync::{Notify, OwnedSemaphorePermit, oneshot},

@@ -1,8 +1,8 @@
 //! Signals: ephemeral messages to the devices that follow a conversation, or to one user or device among them.
 
 use bytes::Bytes;
-use stentor_engine::session::signals;
 use stentor_proto::v1;
+use stentor_session::signals;
 
 use crate::{Client, ClientError, ConversationId, DeviceId, Incoming, UserId, error::Result, shared::Command};
 

@@ -4,7 +4,7 @@ use std::{fs, io};
 
 use bytes::Bytes;
 use serde_json::Value;
-use stentor_engine::entities;
+use stentor_content::entities;
 use stentor_proto::{
     Message,
     ids::AppId,

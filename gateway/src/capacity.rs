@@ -5,7 +5,7 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
-use stentor_engine::limits;
+use stentor_flow::limits;
 
 use crate::GatewayLimits;
 

@@ -9,8 +9,9 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
-pub use stentor_engine::rate::Rate as RateLimit;
-use stentor_engine::{limits, meta::rates::Meter, rate::Rates};
+use stentor_control::rate_limit::Rates;
+use stentor_engine::meta::rates::Meter;
+use stentor_flow::limits;
 use stentor_gossip::GossipConfig;
 use stentor_proto::{frame, ids::BrokerId, internal::NodeReport};
 use stentor_telemetry::TracesConfig;
@@ -25,6 +26,7 @@ use stentor_transport::{
     tls::{PublicFiles, TlsFiles},
 };
 
+pub use stentor_flow::rate::Rate as RateLimit;
 pub use stentor_worker::RuntimeConfig;
 
 pub use self::{

@@ -12,14 +12,12 @@ use std::{
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use stentor_api::{RateLimiter, Services};
-use stentor_engine::{
-    command,
-    gossip::{self, Device},
-    placement::SlotMap,
-    session::cursor_clock::CursorClock,
-};
+use stentor_engine::{command, placement::SlotMap};
 use stentor_files::inspect::Inspector;
-use stentor_gossip::{Gossip, Watch};
+use stentor_gossip::{
+    Gossip, Watch,
+    protocol::{self, Device},
+};
 use stentor_proto::{
     Bytes,
     ids::{AppId, BrokerId, ConversationId, DeviceId, Seq, SessionNo, ShardId, UserId},
@@ -27,6 +25,7 @@ use stentor_proto::{
     reason::Reason,
     v1,
 };
+use stentor_session::cursor_clock::CursorClock;
 use stentor_telemetry::Traces;
 use stentor_transport::{
     Address, Host,
@@ -418,7 +417,7 @@ impl Core {
         // The watch finds out whether the user is connected elsewhere.
         let watch = self.gossip.watch_user(who.app.as_str(), who.user.as_str());
         let departure = (who.clone(), caller.cloned(), session_no, watch);
-        self.left.lock().push_back((self.now_ms() + gossip::LINGER_MS, departure));
+        self.left.lock().push_back((self.now_ms() + protocol::LINGER_MS, departure));
     }
 
     fn next_left(&self, now_ms: u64) -> Option<Departure> {

@@ -6,7 +6,8 @@ use bytes::Bytes;
 use futures_util::future::{BoxFuture, join_all};
 use prometheus_client::{metrics::gauge::Gauge, registry::Registry};
 use stentor_api::{Budget, Services, queue_owner};
-use stentor_engine::{avatar, meta::rates::Meter, rate::Cost};
+use stentor_control::rate_limit::Cost;
+use stentor_engine::{avatar, meta::rates::Meter};
 use stentor_files::inspect::Decoder;
 use stentor_proto::v1::Refusal;
 use stentor_transport::{

@@ -7,11 +7,8 @@ mod split;
 use std::{collections::BTreeMap, hash::BuildHasher, sync::Arc};
 
 use hashbrown::{DefaultHashBuilder, HashMap, HashTable};
-use stentor_engine::{
-    access::screen::stretch,
-    delivery::{BadRun, HeadNews, PushRun, Told, run_of_records},
-    limits, rules,
-};
+use stentor_engine::{access::screen::stretch, rules};
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes,
     frame::ServerFrame,
@@ -19,6 +16,7 @@ use stentor_proto::{
     internal,
     v1::{self, Refusal, item},
 };
+use stentor_session::delivery::{BadRun, HeadNews, PushRun, Told, run_of_records};
 use stentor_telemetry::{Conversation, Delivery, Traces};
 
 use crate::{

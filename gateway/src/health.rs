@@ -1,12 +1,12 @@
 //! Checks every second which brokers are reachable, and reports it in the log, a metric and refusal messages.
-//! `stentor_engine::health` decides what counts as lost. A shard counts as without a quorum when this gateway cannot
+//! `stentor_control::health` decides what counts as lost. A shard counts as without a quorum when this gateway cannot
 //! reach a majority of its brokers, although it may have one and keep responding.
 
 pub(crate) mod readiness;
 
 use std::{sync::Arc, time::Duration};
 
-use stentor_engine::health::{Health, NEWS, News, in_short};
+use stentor_control::health::{Health, NEWS, News, in_short};
 use tokio::time::Instant;
 
 use crate::core::Core;

@@ -8,18 +8,17 @@ use std::{
 
 use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
-use stentor_engine::{
-    access::sight::Sight,
-    delivery::{HeadNews, PushRun},
-    effect::Outcome,
-    limits,
-    session::server::{CursorKind, Moves},
-};
+use stentor_engine::{access::sight::Sight, effect::Outcome};
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes, Message,
     frame::PREFIX_BYTES,
     ids::{ConversationId, Seq, ShardId},
     internal, v1,
+};
+use stentor_session::{
+    delivery::{HeadNews, PushRun},
+    server::{CursorKind, Moves},
 };
 use stentor_telemetry::Delivery;
 use stentor_transport::token::Caller;

@@ -36,7 +36,7 @@ mod worker_node;
 use std::{future::pending, net::SocketAddr, sync::Arc, time::Duration};
 
 use stentor_api::BadServices;
-use stentor_engine::{cluster_time::AGREEMENT_MS, health::NEWS};
+use stentor_control::{cluster_time::AGREEMENT_MS, health::NEWS};
 use stentor_gossip::Gossip;
 use stentor_proto::internal::NodeCard;
 use stentor_telemetry::{BadEndpoint, Traces};

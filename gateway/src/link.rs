@@ -7,7 +7,7 @@ use arc_swap::ArcSwap;
 use futures_util::{Stream, stream};
 use parking_lot::Mutex;
 use stentor_api::{Uplink, Uplinks};
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_proto::{
     Message,
     backoff::Backoff,

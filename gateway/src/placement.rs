@@ -3,7 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_proto::internal::{FetchKeysRequest, WatchPlacementRequest, broker_client::BrokerClient};
 use stentor_transport::{
     Address,

@@ -18,13 +18,12 @@ use stentor_api::{
     Receipts,
     overload::{Gate, Permit},
 };
+use stentor_control::overload::{MIN_COST, Policy};
 use stentor_engine::{
     effect::Outcome,
-    limits,
-    overload::{MIN_COST, Policy},
-    route::{Answered, Expired, Pipe, PipeLimits, Route},
     slots::{Slots, is_wrong_shard},
 };
+use stentor_flow::limits;
 use stentor_proto::{
     ids::{BrokerId, PlacementVersion, ShardId},
     internal::{
@@ -34,6 +33,7 @@ use stentor_proto::{
     reason::Reason,
     v1::Refusal,
 };
+use stentor_session::route::{Answered, Expired, Pipe, PipeLimits, Route};
 use stentor_telemetry::Traces;
 
 pub(crate) use self::ticket::Ticket;

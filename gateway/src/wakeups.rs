@@ -4,8 +4,8 @@
 use std::{sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
-use stentor_engine::session::signals::TYPING;
 use stentor_proto::frame::ServerFrame;
+use stentor_session::signals::TYPING;
 use tokio::{sync::Notify, task::yield_now, time::sleep};
 
 use crate::inbox::Inbox;
@@ -81,8 +81,8 @@ impl Wakeups {
 
 #[cfg(test)]
 mod tests {
-    use stentor_engine::delivery::HeadNews;
     use stentor_proto::{Bytes, ids::Seq};
+    use stentor_session::delivery::HeadNews;
     use tokio::time::{Instant, timeout};
 
     use super::{Urgency::*, *};

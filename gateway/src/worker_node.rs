@@ -10,7 +10,7 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
-use stentor_engine::{cluster_time::AGREEMENT_MS, health::NEWS};
+use stentor_control::{cluster_time::AGREEMENT_MS, health::NEWS};
 use stentor_gossip::GossipConfig;
 use stentor_transport::{
     Address, Host,

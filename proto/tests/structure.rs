@@ -6,6 +6,8 @@
 
 #[path = "structure/broker_imports.rs"]
 mod broker_imports;
+#[path = "structure/decisions.rs"]
+mod decisions;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -30,14 +32,19 @@ const LAYERS: &[&[&str]] = &[
     &["fuzz", "scripts"],
 ];
 
-/// Crates that may import fewer than their layer allows: those that devices link, and the bench, which is a plain client.
+/// Crates that may import fewer than their layer allows, also in their tests: those of decisions, those that devices link,
+/// and the bench, which is a plain client.
 const NARROWER: &[(&str, &[&str])] = &[
-    ("engine", &["proto"]),
+    ("content", &["proto"]),
+    ("flow", &["proto"]),
+    ("engine", &["content", "flow", "proto"]),
+    ("session", &["engine", "content", "flow", "proto"]),
+    ("control", &["engine", "flow", "proto"]),
     ("transport", &["proto"]),
-    ("raft-store", &["engine", "proto"]),
-    ("mls", &["engine", "proto"]),
-    ("client", &["mls", "engine", "transport", "proto"]),
-    ("ffi", &["client", "engine", "transport", "proto"]),
+    ("raft-store", &["control", "session", "engine", "content", "flow", "proto"]),
+    ("mls", &["content", "proto"]),
+    ("client", &["mls", "session", "content", "flow", "transport", "proto"]),
+    ("ffi", &["client", "transport", "proto"]),
     ("bench", &["client", "transport", "proto"]),
 ];
 
@@ -61,24 +68,6 @@ const OWNED: &[(&str, &str)] = &[
 /// The features with which tonic opens sockets.
 const TONIC_SOCKETS: &[&str] = &["transport", "channel", "server", "tls-ring", "tls-aws-lc", "tls-native-roots"];
 
-/// The engine decides, and so may use nothing that acts, waits or draws lots.
-const ENGINE: &[&str] = &[
-    "stentor-proto",
-    "bytes",
-    "prost",
-    "thiserror",
-    "crc32fast",
-    "twox-hash",
-    "hashbrown",
-    "foldhash",
-    "foca",
-    "cfg-if",
-    "rand_core",
-    "serde",
-    "serde_json",
-    "sha2",
-];
-
 /// Libraries of servers, which an application with the Rust SDK must not link.
 const SERVER_ONLY: &[&str] = &[
     "axum",
@@ -95,6 +84,8 @@ const SERVER_ONLY: &[&str] = &[
     "reqwest",
     "rocksdb",
     "rsa",
+    "stentor-control",
+    "stentor-engine",
     "toml",
     "tonic",
     "tower",
@@ -108,6 +99,8 @@ const SOCKETS: &[&str] = &["TcpListener::bind(", "TcpStream::connect(", "UdpSock
 
 /// A file longer than this is two files; the tests at its end are not counted.
 const MAX_LINES: usize = 550;
+/// A folder of sources with more modules than this needs folders of its own.
+const MAX_MODULES: usize = 30;
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..").canonicalize().unwrap()
@@ -267,13 +260,6 @@ fn pre_release_dependencies_are_pinned() {
 }
 
 #[test]
-fn the_engine_uses_nothing_that_acts() {
-    // Only `cargo bench` turns criterion on.
-    let used = dependencies("engine", SHIPPED).into_iter().map(|(name, _)| name).filter(|name| name != "criterion");
-    none(used.filter(|name| !ENGINE.contains(&&**name)).map(|name| format!("engine must not use {name}")));
-}
-
-#[test]
 fn the_sdk_alone_has_no_server_code() {
     let arguments = "tree --frozen --package stentor-client --edges normal --prefix none --format {p},{f}".split(' ');
     let tree = Command::new(env!("CARGO")).args(arguments).current_dir(root()).output().unwrap();
@@ -304,6 +290,7 @@ fn only_transport_opens_sockets() {
 
 #[test]
 fn every_crate_follows_the_lints_of_the_house() {
+    assert_eq!(manifest(&root().join("clippy.toml"))["too-many-lines-threshold"].as_integer(), Some(70));
     none(members().into_iter().filter_map(|member| {
         let manifest = manifest(&folder(&member).join("Cargo.toml"));
         let inherits = |table: &str, key: &str| manifest.get(table)?.get(key)?.get("workspace")?.as_bool();
@@ -311,24 +298,6 @@ fn every_crate_follows_the_lints_of_the_house() {
         let follows = lints == Some(true) && inherits("package", "edition") == Some(true);
         (!follows).then(|| format!("{member}/Cargo.toml must take lints and edition from the workspace"))
     }));
-}
-
-#[test]
-fn the_engines_bans_stand_and_repeat_those_of_the_house() {
-    let (house, engine) = (manifest(&root().join("clippy.toml")), manifest(&folder("engine").join("clippy.toml")));
-    let missing = house.iter().filter(|(key, value)| engine.get(*key) != Some(value));
-    none(missing.map(|(key, value)| format!("engine/clippy.toml must repeat {key} = {value}")));
-    assert_eq!(house["too-many-lines-threshold"].as_integer(), Some(70));
-    let paths = |key: &str| -> BTreeSet<String> {
-        let bans = engine[key].as_array().unwrap();
-        bans.iter().map(|ban| ban["path"].as_str().unwrap().to_owned()).collect()
-    };
-    let (methods, types) = (paths("disallowed-methods"), paths("disallowed-types"));
-    let methods =
-        ["std::time::Instant::now", "std::time::SystemTime::now", "std::thread::spawn"].map(|m| (m, &methods));
-    let types = ["std::collections::HashMap", "std::collections::HashSet"].map(|t| (t, &types));
-    let gone = methods.into_iter().chain(types).filter(|(path, bans)| !bans.contains(*path));
-    none(gone.map(|(path, _)| format!("engine/clippy.toml must ban {path}")));
 }
 
 #[test]
@@ -351,6 +320,22 @@ fn files_are_short_and_named_for_what_they_do() {
         }
     }
     none(problems);
+}
+
+#[test]
+fn no_folder_has_too_many_modules() {
+    let mut folders = BTreeMap::<&Path, BTreeSet<_>>::new();
+    let files = sources();
+    let is_in_src = |path: &&Path| path.parent().is_some_and(|folder| folder.iter().any(|part| part == "src"));
+    for module in files.iter().filter(|file| !is_test(file)).flat_map(|file| file.ancestors()).filter(is_in_src) {
+        let name = module.file_stem().unwrap().to_str().unwrap();
+        if !["mod", "lib", "main"].contains(&name) {
+            folders.entry(module.parent().unwrap()).or_default().insert(name);
+        }
+    }
+    assert!(folders[Path::new("crates/engine/src")].contains("conversation"), "the modules were not found");
+    let crowded = folders.iter().filter(|(_, modules)| modules.len() > MAX_MODULES);
+    none(crowded.map(|(folder, modules)| format!("{} has {} modules", folder.display(), modules.len())));
 }
 
 #[test]

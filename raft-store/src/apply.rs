@@ -23,9 +23,9 @@ use stentor_engine::{
     dedup::client_id,
     effect::Applied,
     key::RowKey,
-    limits,
     rows::Row,
 };
+use stentor_flow::limits;
 use stentor_proto::{bundle::Bundle, ids::ShardId};
 use tokio::{
     sync::{mpsc, oneshot},

@@ -19,10 +19,10 @@ use std::{
 use foldhash::fast::FixedState;
 use stentor_engine::{
     key::{Entity, Kind, RowKey},
-    limits,
     rows::{NotLoaded, Row, Rows},
     task::{Task, TaskKind},
 };
+use stentor_flow::limits;
 use stentor_proto::{ids::Seq, internal::Split};
 
 use self::{

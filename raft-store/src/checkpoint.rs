@@ -25,9 +25,9 @@ use std::{
 
 use stentor_engine::{
     key::{Kind, RowKey},
-    limits,
     rows::Row,
 };
+use stentor_flow::limits;
 use stentor_proto::{ids::Seq, internal::AppliedRow};
 use tokio::{
     sync::{

@@ -25,7 +25,7 @@ use openraft::{
     storage::{IOFlushed, LogState, RaftLogStorage},
 };
 use parking_lot::Mutex;
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_proto::{Message, ids::ShardId, internal};
 use tokio::sync::{oneshot, watch};
 

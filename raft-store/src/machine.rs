@@ -11,7 +11,7 @@ use openraft::{
     EntryPayload, OptionalSend, RaftSnapshotBuilder,
     storage::{EntryResponder, RaftStateMachine},
 };
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_proto::internal::AppliedRow;
 use tokio::{sync::oneshot, time::Instant};
 

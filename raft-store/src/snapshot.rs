@@ -7,9 +7,9 @@ use std::{io, sync::Arc};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use stentor_engine::{
     key::{Class, Kind, Parts, RowKey, toward, toward_app},
-    limits,
     rows::Row,
 };
+use stentor_flow::limits;
 use stentor_proto::{
     ids::{Seq, key_crc},
     internal::AppliedRow,

@@ -1,5 +1,5 @@
 //! Measures the store's disks, and keeps the databases, the reserve and incoming snapshots within the budget
-//! that `stentor_engine::space` derives for each.
+//! that `stentor_control::space` derives for each.
 
 mod reclaim;
 mod reserve;
@@ -18,7 +18,7 @@ use std::{
 
 use parking_lot::Mutex;
 use rocksdb::Options;
-use stentor_engine::space::Budget;
+use stentor_control::space::Budget;
 use stentor_proto::ids::ShardId;
 
 use self::{reclaim::Remains, reserve::Reserve, volume::Volume};

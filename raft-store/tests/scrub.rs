@@ -6,10 +6,8 @@ use std::time::Duration;
 
 use openraft::storage::RaftLogStorage;
 use rand::{RngExt, SeedableRng, rngs::StdRng};
-use stentor_engine::{
-    command,
-    scrub::{Policy, SMALL_STORE_BYTES},
-};
+use stentor_control::scrub::{Policy, SMALL_STORE_BYTES};
+use stentor_engine::command;
 use stentor_proto::{
     ids::{ShardId, UserId},
     internal::{Send, SetStatus},

@@ -43,9 +43,9 @@ def cell(label: str, path: Path = PAGE) -> float:
     return float(find(path, rf"^\| {re.escape(label)} \| ([\d,.]+) \|").replace(",", ""))
 
 
-def limit(name: str, module: str = "limits") -> int:
-    """A constant of the engine that is a number, a product or a shift."""
-    text = find(ROOT / f"crates/engine/src/{module}.rs", rf"^pub const {name}: \w+ = ([\d_ *<]+);")
+def limit(name: str, module: str = "flow/src/limits") -> int:
+    """A constant in `crates/` that is a number, a product or a shift."""
+    text = find(ROOT / f"crates/{module}.rs", rf"^pub const {name}: \w+ = ([\d_ *<]+);")
     product, _, shift = text.partition("<<")
     return math.prod(map(int, product.split("*"))) << int(shift or 0)
 
@@ -120,7 +120,7 @@ def size(devices: float) -> tuple[Figures, Figures]:
     needs = (cores("broker") / cell("cores of a broker") / load, REPLICAS * data / disk / load)
     brokers = max(math.ceil(max(needs)), REPLICAS)
     wanted = max(math.ceil(data / limit("SPLIT_BYTES") / SHARD_FILL), brokers * limit("SHARDS_PER_BROKER"))
-    shards, each = min(wanted, limit("MAX_SHARDS")), devices / gateways
+    shards, each = min(wanted, limit("MAX_SHARDS", "engine/src/rules")), devices / gateways
     reconnect_cpu_s = each * cell("gateway CPU per reconnect, µs") / 1e6
     index = kept * float(find(PERFORMANCE, r"size of the index \| \d+ s; (\d+) MB"))
     broker_bytes = devices * cell("memory per device at the brokers, kB", PERFORMANCE) * 1e3
@@ -139,7 +139,9 @@ def size(devices: float) -> tuple[Figures, Figures]:
         "**brokers**": brokers,
         "daily rewrite of a broker to erase within 24 hours, TB": 2 * stored / 1e12,
         "daily rewrite of a broker to erase within 28 days, TB": 2 * stored / 28 / 1e12,
-        "shortest affordable `erase_within`, days": stored / limit("BYTES_PER_S", "scrub") / BATCH_SHARE / 86_400,
+        "shortest affordable `erase_within`, days": (
+            stored / limit("BYTES_PER_S", "control/src/scrub") / BATCH_SHARE / 86_400
+        ),
         "**shards**": shards,
         "data per shard, GB": data / shards / 1e9,
         "time to move a replica, minutes": data / shards / limit("SNAPSHOT_BYTES_PER_S") / 60,
@@ -149,7 +151,7 @@ def size(devices: float) -> tuple[Figures, Figures]:
     }
     shares = {
         "disk of the embedded search index": index / disk,
-        "number of shards": wanted / limit("MAX_SHARDS"),
+        "number of shards": wanted / limit("MAX_SHARDS", "engine/src/rules"),
         "simulated number of nodes": (gateways + brokers) / cell("nodes in the simulation of gossip"),
         "followed conversations per gateway and broker": each * followed / brokers / limit("GATEWAY_INTERESTS"),
         "writes per shard": (messages + 2 * deliveries) / shards / limit("SPLIT_WRITES_PER_S"),

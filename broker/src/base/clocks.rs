@@ -1,9 +1,9 @@
-//! Tracks the other brokers' wall clocks from their heartbeats. `stentor_engine::cluster_time` decides what follows from them.
+//! Tracks the other brokers' wall clocks from their heartbeats. `stentor_control::cluster_time` decides what follows from them.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use parking_lot::Mutex;
-use stentor_engine::cluster_time::{self, ClusterTime};
+use stentor_control::cluster_time::{self, ClusterTime};
 use stentor_proto::ids::BrokerId;
 use tokio::time::Instant;
 

@@ -8,7 +8,8 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
-use stentor_engine::{limits, scrub};
+use stentor_control::scrub;
+use stentor_flow::limits;
 use stentor_gossip::GossipConfig;
 use stentor_proto::ids::{AppId, BrokerId};
 use stentor_raft_store::StoreConfig;

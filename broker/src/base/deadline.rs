@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use stentor_engine::scrub::MIN_WITHIN_MS;
+use stentor_control::scrub::MIN_WITHIN_MS;
 
 const MAX: Duration = Duration::from_secs(365 * 24 * 3_600);
 

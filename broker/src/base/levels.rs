@@ -2,7 +2,8 @@
 
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
-use stentor_engine::{apply::LEVEL, upgrade::OLDEST};
+use stentor_control::upgrade::OLDEST;
+use stentor_engine::apply::LEVEL;
 use stentor_proto::ids::ApplyLevel;
 
 /// Apply levels, as this broker knows them.
@@ -38,7 +39,7 @@ impl Levels {
         self.stored().max(self.oldest())
     }
 
-    /// The gate of `stentor_engine::upgrade`. While it is closed, the broker is not ready, accepts no user's token, and
+    /// The gate of `stentor_control::upgrade`. While it is closed, the broker is not ready, accepts no user's token, and
     /// proposes only what founds, raises or rescues the cluster, since an older broker may still have to apply its entries.
     pub(crate) fn is_supported(&self) -> bool {
         self.stored() >= self.oldest()

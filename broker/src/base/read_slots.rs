@@ -4,7 +4,8 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use parking_lot::Mutex;
-use stentor_engine::{limits, overload::Owner};
+use stentor_control::overload::Owner;
+use stentor_flow::limits;
 use stentor_proto::ids::ShardId;
 use tokio::sync::Semaphore;
 

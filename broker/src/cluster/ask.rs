@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use stentor_engine::{
+use stentor_control::{
     join::JoinAnswer,
     upgrade::{self, Support},
 };

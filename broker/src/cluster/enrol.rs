@@ -3,7 +3,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use stentor_engine::{apply::LEVEL, command, effect::Outcome, health::NEWS};
+use stentor_control::health::NEWS;
+use stentor_engine::{apply::LEVEL, command, effect::Outcome};
 use stentor_proto::{
     ids::{BrokerId, Incarnation, META_SHARD},
     internal::{EnrolRequest, EnrolResponse, JoinBroker, peer_client::PeerClient},

@@ -2,8 +2,8 @@
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
-use stentor_engine::{command, gossip};
-use stentor_gossip::Gossip;
+use stentor_engine::command;
+use stentor_gossip::{Gossip, protocol};
 use stentor_proto::{
     Bytes,
     ids::META_SHARD,
@@ -88,8 +88,8 @@ fn tagged(random: &[u8], client_id: &str) -> Bytes {
 }
 
 /// Adds what nodes say of themselves, and the gateways and workers among them.
-pub(crate) fn add_nodes(nodes: &mut Vec<NodeStatus>, gossiped: Vec<gossip::Node>) {
-    for gossip::Node { card, is_up, .. } in gossiped {
+pub(crate) fn add_nodes(nodes: &mut Vec<NodeStatus>, gossiped: Vec<protocol::Node>) {
+    for protocol::Node { card, is_up, .. } in gossiped {
         let place = nodes.iter().position(|node| node.name == card.name).unwrap_or_else(|| {
             let state = if is_up { "up" } else { "unreachable" }.into();
             nodes.push(NodeStatus { name: card.name.clone(), role: card.role.clone(), state, ..Default::default() });

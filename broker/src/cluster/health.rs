@@ -1,9 +1,9 @@
-//! Checks the cluster's health every second, for logs, metrics and refusals (`stentor_engine::health` decides). It uses
+//! Checks the cluster's health every second, for logs, metrics and refusals (`stentor_control::health` decides). It uses
 //! only local knowledge, so it works when no peer responds.
 
 use std::{cell::LazyCell, sync::Arc, time::Duration};
 
-use stentor_engine::health::{NEWS, News, in_short};
+use stentor_control::health::{NEWS, News, in_short};
 use tokio::time::Instant;
 
 use super::{leaders::step_down, placement::replication, readiness::Readiness};

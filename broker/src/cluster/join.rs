@@ -3,13 +3,11 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use stentor_engine::{
-    command,
-    effect::Outcome,
+use stentor_control::{
     join::{self, Waiting, Way},
-    meta::FIRST_INCARNATION,
     upgrade,
 };
+use stentor_engine::{command, effect::Outcome, meta::FIRST_INCARNATION};
 use stentor_proto::{
     ids::{BrokerId, Incarnation, META_SHARD, ReplicaId},
     internal::{
@@ -284,7 +282,7 @@ pub(crate) async fn give_number(node: &Node, asked: JoinRequest) -> Result<Incar
 /// Gives a directory that has its incarnation on disk the places of the one before. Asked of the meta shard's leader while
 /// a quorum follows it and the directory answers, since nobody should wait for one that may be gone. What is appended
 /// and then left without a quorum may still be committed later: that changes what the cluster wants, while every shard
-/// keeps the vote of the lost directory until the new one has caught up and answers (`stentor_engine::membership`).
+/// keeps the vote of the lost directory until the new one has caught up and answers (`stentor_control::membership`).
 ///
 /// # Errors
 /// The refusal: `UNAVAILABLE` where the meta shard is led elsewhere or has no quorum, `OUTCOME_UNKNOWN` when the places

@@ -3,12 +3,12 @@
 use std::sync::{Arc, atomic::Ordering};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
+use stentor_control::{health::NEWS, planner};
 use stentor_engine::{
     command,
     effect::Outcome,
-    health::NEWS,
     meta::{FIRST_INCARNATION, placement_key},
-    placement, planner,
+    placement,
 };
 use stentor_proto::{
     Bytes, Message,

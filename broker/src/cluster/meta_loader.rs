@@ -3,11 +3,11 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use stentor_control::upgrade;
 use stentor_engine::{
     key::{Entity, Kind, Parts, RowKey},
     placement::{BadPlacement, SlotMap},
     rows::Row,
-    upgrade,
 };
 use stentor_proto::{
     Bytes,

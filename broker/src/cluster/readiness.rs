@@ -10,7 +10,7 @@ use std::{
 use futures_util::future::join_all;
 use openraft::async_runtime::WatchReceiver;
 use stentor_api::Health;
-use stentor_engine::{
+use stentor_control::{
     health::faults::{DEAD_DISK_MS, UNREADY_DISK_MS},
     membership::caught_up,
 };

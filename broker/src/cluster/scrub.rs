@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use stentor_engine::scrub::{self, Policy};
+use stentor_control::scrub::{self, Policy};
 use stentor_raft_store::StoreError;
 
 use super::log_retention::{self, Lag};

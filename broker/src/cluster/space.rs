@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use stentor_engine::health::NEWS;
+use stentor_control::health::NEWS;
 use stentor_proto::internal::{ReportSpaceRequest, peer_client::PeerClient};
 use tokio::time::Instant;
 

@@ -1,12 +1,10 @@
-//! Raises the cluster's apply level, or holds it back for an operator. `stentor_engine::upgrade` decides when it rises.
+//! Raises the cluster's apply level, or holds it back for an operator. `stentor_control::upgrade` decides when it rises.
 
 use std::{sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
-use stentor_engine::{
-    command,
-    upgrade::{self, OLDEST_RELEASE, Step, Support, Waiting},
-};
+use stentor_control::upgrade::{self, OLDEST_RELEASE, Step, Support, Waiting};
+use stentor_engine::command;
 use stentor_proto::{
     ids::{BrokerId, META_SHARD},
     internal::{HoldUpgradeRequest, peer_client::PeerClient},

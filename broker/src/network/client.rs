@@ -14,7 +14,7 @@ use openraft::{
         VoteRequest, VoteResponse,
     },
 };
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_proto::{
     ids::{ReplicaId, ShardId},
     internal::{self, peer_frame::Message},

@@ -14,10 +14,8 @@ use stentor_api::{
     FeedHints, Uplink,
     overload::{Gate, ShedCounters},
 };
-use stentor_engine::{
-    limits,
-    overload::{Owner, Policy},
-};
+use stentor_control::overload::{Owner, Policy};
+use stentor_flow::limits;
 use stentor_proto::{
     Message,
     ids::BrokerId,

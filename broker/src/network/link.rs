@@ -12,7 +12,7 @@ use std::{
 use futures_util::{FutureExt, Stream, StreamExt};
 use parking_lot::Mutex;
 use rand::RngExt;
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_proto::{
     Message as _,
     backoff::{Backoff, Draws},

@@ -21,7 +21,7 @@ pub(crate) struct Told {
     pub(crate) fenced: bool,
 }
 
-/// What others have said so far. It never becomes less: see `stentor_engine::membership`.
+/// What others have said so far. It never becomes less: see `stentor_control::membership`.
 #[derive(Default)]
 pub(crate) struct Replaced(pub(crate) watch::Sender<Told>);
 

@@ -16,7 +16,7 @@ use openraft::{
     errors::{NetworkError, StreamingError, Unreachable},
     raft::SnapshotResponse,
 };
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_proto::{
     ids::{ReplicaId, ShardId},
     internal::{

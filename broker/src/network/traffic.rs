@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
 use prometheus_client::metrics::counter::Counter;
-use stentor_engine::{limits, meta::regions};
+use stentor_engine::meta::regions;
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes, Message,
     internal::{PeerBatch, PeerFrame},

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, panic::AssertUnwindSafe, sync::Arc, time::Durat
 use futures_util::FutureExt;
 use parking_lot::Mutex;
 use stentor_api::{Counters, RateLimiter, Services, Uplinks};
-use stentor_engine::health::{Health, NEWS};
+use stentor_control::health::{Health, NEWS};
 use stentor_gossip::Gossip;
 use stentor_proto::{
     ids::{BrokerId, ShardId},
@@ -116,7 +116,7 @@ pub(crate) struct Outgoing {
 
 impl Node {
     /// The cluster's time. Whatever deletes data or fires a timer must use its `reached_ms`.
-    pub(crate) fn time(&self) -> stentor_engine::cluster_time::ClusterTime {
+    pub(crate) fn time(&self) -> stentor_control::cluster_time::ClusterTime {
         self.clocks.time(self.host.machine_ms(), Instant::now())
     }
 
@@ -135,7 +135,7 @@ impl Node {
             audit_records_lost: metrics.audit_records_lost.clone(),
             ..Counters::default()
         };
-        let limits = (RateLimiter::default(), stentor_engine::limits::DEFAULT_MAX_BODY_BYTES);
+        let limits = (RateLimiter::default(), stentor_flow::limits::DEFAULT_MAX_BODY_BYTES);
         let mut services = Services::new(environment.host.clone(), outbound, media_servers, limits, counters);
         services.push_checks = environment.push_checks.map(Into::into).unwrap_or_default();
         let region = config.region.clone().unwrap_or_default();

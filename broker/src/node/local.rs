@@ -3,9 +3,9 @@
 
 use std::{pin::pin, sync::Arc};
 
+use stentor_control::overload::Owner;
 use stentor_engine::{
     command,
-    overload::Owner,
     slots::{self, Slots},
 };
 use stentor_proto::{

@@ -5,8 +5,8 @@ use std::{
     sync::Arc,
 };
 
+use stentor_control::membership::Goal;
 use stentor_engine::{
-    membership::Goal,
     meta::{access::journal, find_suspension, numbers},
     placement::SlotMap,
     rescue::{Fences, unknown_fence},

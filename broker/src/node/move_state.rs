@@ -1,4 +1,4 @@
-//! State that the replica mover (`cluster/moves.rs`) shares with the admin API.
+//! State that the replica mover (`cluster/placement/moves.rs`) shares with the admin API.
 
 use std::{
     collections::BTreeMap,
@@ -32,7 +32,7 @@ impl Moves {
     }
 }
 
-/// What the brokers have reported about their disks (`cluster/usage.rs`).
+/// What the brokers have reported about their disks (`cluster/placement/usage.rs`).
 #[derive(Default)]
 pub(crate) struct UsageReports {
     pub(crate) collected: Option<Instant>,

@@ -3,10 +3,8 @@
 use std::time::Duration;
 
 use stentor_api::overload::Permit;
-use stentor_engine::{
-    limits,
-    overload::{Owner, Shed},
-};
+use stentor_control::overload::{Owner, Shed};
+use stentor_flow::limits;
 use stentor_proto::{
     ids::ShardId,
     internal::{

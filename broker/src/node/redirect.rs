@@ -2,10 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use stentor_engine::{
-    limits,
-    slots::{self, Slots},
-};
+use stentor_engine::slots::{self, Slots};
+use stentor_flow::limits;
 use stentor_proto::{
     ids::{ShardId, Slot},
     reason::Reason,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use stentor_engine::health::Health;
+use stentor_control::health::Health;
 use stentor_proto::{ids::ShardId, v1::Refusal};
 
 use super::Node;
@@ -17,7 +17,7 @@ pub(crate) fn explained(node: &Node, shard: ShardId, refusal: Refusal) -> Refusa
 
 /// How long a call looks for the shard's leader.
 pub(crate) fn patience(health: &Health, shard: ShardId) -> Duration {
-    use stentor_engine::limits::{CALL_PATIENCE_MS, LOST_SHARD_MS};
+    use stentor_flow::limits::{CALL_PATIENCE_MS, LOST_SHARD_MS};
     let lost = health.lost_shards().contains(&shard);
     Duration::from_millis(if lost { LOST_SHARD_MS } else { CALL_PATIENCE_MS })
 }

@@ -1,6 +1,6 @@
 //! Holds and relays the parts of a bot's streamed answer, and returns its text so far.
 
-use stentor_engine::bot::answers::{PART_TYPE, Part, signal_body};
+use stentor_api::decisions::bot::answers::{PART_TYPE, Part, signal_body};
 use stentor_proto::v1::{AppendTextRequest, AppendTextResponse, GetTextRequest, GetTextResponse, Signal};
 
 use super::{

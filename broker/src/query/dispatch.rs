@@ -1,8 +1,7 @@
 //! Entry points for the three kinds of read frame: history pages, stream heads and lookups.
 
-use stentor_engine::{
-    access::View, conversation::read_state::receive, effect::Outcome, key::Entity, limits, rows::Row, user,
-};
+use stentor_engine::{access::View, conversation::read_state::receive, effect::Outcome, key::Entity, rows::Row, user};
+use stentor_flow::limits;
 use stentor_proto::{
     ids::{ConversationId, DeviceId, Seq, SessionNo, StampMs, UserId},
     internal::{Command, Heads, Lookup, Read, lookup::What, lookup_done::Result as Done},

@@ -13,9 +13,9 @@ use stentor_engine::{
         read_state::receive,
     },
     key::Entity,
-    limits,
     rows::Row,
 };
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes,
     ids::{ConversationId, Seq},

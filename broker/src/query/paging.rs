@@ -2,9 +2,9 @@
 
 use stentor_engine::{
     key::{Entity, Kind, Parts, RowKey},
-    limits,
     rows::Row,
 };
+use stentor_flow::limits;
 use stentor_proto::reason::Reason;
 
 use super::reader::NotRead;

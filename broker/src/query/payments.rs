@@ -3,9 +3,9 @@
 use stentor_engine::{
     conversation::payment::{self, PaymentId},
     key::{Entity, Kind},
-    limits,
     rows::Row,
 };
+use stentor_flow::limits;
 use stentor_proto::{
     ids::{ConversationId, Seq},
     internal::{FindPaymentRequest, PaymentsRow},

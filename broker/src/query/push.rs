@@ -1,15 +1,15 @@
 //! The reads behind push notifications: who has not read a conversation, and the tokens and preferences of many users.
 
+use stentor_api::decisions::push::decide::SMALL_PARTICIPANTS;
 use stentor_engine::{
     access,
     conversation::{encryption::waiting, live, read_state::receive},
     key::{Entity, Kind},
-    limits,
-    push::SMALL_PARTICIPANTS,
     rights::Rights,
     rows::Row,
     user::{self, push},
 };
+use stentor_flow::limits;
 use stentor_proto::{
     Message,
     ids::{ConversationId, UserId},

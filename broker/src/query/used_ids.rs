@@ -1,6 +1,7 @@
 //! Finds the client ids that the caller has used in a conversation. They are the caller's own, so no membership is needed.
 
-use stentor_engine::{dedup::client_id::key_of, key::Entity, limits};
+use stentor_engine::{dedup::client_id::key_of, key::Entity};
+use stentor_flow::limits;
 use stentor_proto::{
     ids::{ClientId, ConversationId},
     internal::{UsedIdsRequest, UsedIdsResponse},

@@ -31,13 +31,13 @@ use openraft::{
     raft::ClientWriteResult,
 };
 use stentor_api::overload::{Gate, Permit};
-use stentor_engine::{
+use stentor_control::{
     batch::{Admit, Batch, Close},
-    effect::Outcome,
-    limits,
     overload::{MIN_COST, Owner, Policy, Shed},
     stamp::{StampClock, shown_ms},
 };
+use stentor_engine::effect::Outcome;
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes,
     bundle::Builder,

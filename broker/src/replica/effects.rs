@@ -12,14 +12,14 @@ use std::{
 use arc_swap::ArcSwap;
 use hashbrown::HashMap;
 use parking_lot::Mutex;
+use stentor_api::decisions::bot::answers::Answers;
 use stentor_engine::{
-    bot::answers::Answers,
     effect::{Applied, Effect},
-    live::viewers::Totals,
     task::TaskKind,
 };
 use stentor_proto::ids::ShardId;
 use stentor_raft_store::{ApplyHook, SplitStep, types::RaftLogId};
+use stentor_session::live::viewers::Totals;
 use stentor_telemetry::{Conversation, Hop, Traces};
 use tokio::{sync::Notify, time::Instant};
 

@@ -7,13 +7,11 @@ use std::{
 
 use parking_lot::Mutex;
 use stentor_api::FeedHints;
-use stentor_engine::{
-    effect::Effect,
-    feed::{
-        Changed, Leases,
-        wakeups::{self, Wakeups},
-    },
+use stentor_control::feed::{
+    Leases,
+    wakeups::{self, Wakeups},
 };
+use stentor_engine::{effect::Effect, feed::Changed};
 use stentor_proto::{
     ids::{AppId, ShardId},
     internal::{FeedConsumer, FeedMoved, FeedWakeups, broker_frame::Frame},

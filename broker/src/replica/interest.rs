@@ -12,7 +12,8 @@ use std::{
 
 use hashbrown::{Equivalent, HashMap};
 use parking_lot::Mutex;
-use stentor_engine::{apply, effect::Effect, limits};
+use stentor_engine::{apply, effect::Effect};
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes, Message,
     ids::{ShardId, Slot},

@@ -1,5 +1,5 @@
 //! A broker's tables of parked shards, both those that it leads and those that it follows. A follower refuses votes
-//! while its leader's lease relies on it. `cluster/parking.rs` runs the protocol.
+//! while its leader's lease relies on it. `cluster/leaders/parking.rs` runs the protocol.
 
 use std::{
     collections::BTreeSet,
@@ -9,7 +9,7 @@ use std::{
 
 use hashbrown::HashMap;
 use parking_lot::Mutex;
-use stentor_engine::parking::{Follows, Leads, Rules};
+use stentor_control::parking::{Follows, Leads, Rules};
 use stentor_proto::ids::{BrokerId, ShardId};
 use stentor_raft_store::types::RaftLogId;
 use tokio::time::Instant;

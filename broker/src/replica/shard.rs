@@ -9,7 +9,8 @@ use std::{
 };
 
 use openraft::{Instant as _, async_runtime::WatchReceiver};
-use stentor_engine::{membership::is_replaced, slots};
+use stentor_control::membership::is_replaced;
+use stentor_engine::slots;
 use stentor_proto::{
     ids::{ReplicaId, ShardId},
     reason::Reason,
@@ -35,7 +36,7 @@ pub(crate) struct HostedShard {
     pub(crate) reads: stentor_api::overload::Gate,
     pub(crate) effects: Arc<ShardEffects>,
     pub(crate) idle: Arc<Idle>,
-    pub(crate) push_attempts: parking_lot::Mutex<stentor_engine::push::attempts::Attempts>,
+    pub(crate) push_attempts: parking_lot::Mutex<stentor_api::decisions::push::attempts::Attempts>,
     /// Its log was given up once when it was so far.
     pub(crate) owed: Option<RaftLogId>,
     /// In a standby replica: its leader has reported that it has every change before this time.

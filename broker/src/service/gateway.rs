@@ -10,7 +10,8 @@ use std::{
 use futures_util::{Stream, StreamExt, stream::FuturesUnordered};
 use openraft::Instant as _;
 use stentor_api::{Cluster, MetaChange, MetaChanged};
-use stentor_engine::{access, key::Entity, limits, rows::Row};
+use stentor_engine::{access, key::Entity, rows::Row};
+use stentor_flow::limits;
 use stentor_proto::{
     ids::{AppId, ConversationId, ShardId, UserId},
     internal::{

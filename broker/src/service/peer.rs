@@ -13,7 +13,8 @@ use openraft::{
     errors::RaftError,
     raft::{AppendEntriesRequest, AppendError, VoteResponse},
 };
-use stentor_engine::{health::faults::STALLED_DISK_MS, limits, parking::PARKS_AT_ONCE};
+use stentor_control::{health::faults::STALLED_DISK_MS, parking::PARKS_AT_ONCE};
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes,
     ids::{BrokerId, Incarnation, META_SHARD, ReplicaId, ShardId},
@@ -383,7 +384,7 @@ fn dispatch(node: &Arc<Node>, hosted: Arc<HostedShard>, message: Message) -> Res
     })
 }
 
-/// An append wakes no parked replica, unless it changes the members. Another leader does so through `cluster/leadership.rs`.
+/// An append wakes no parked replica, unless it changes the members. Another leader does so through `cluster/leaders/leadership.rs`.
 async fn append(node: Arc<Node>, hosted: Arc<HostedShard>, request: AppendEntriesRequest<TypeConfig>) -> Message {
     let changes_members = request.entries.iter().any(|entry| matches!(entry.payload, EntryPayload::Membership(_)));
     if changes_members {

@@ -2,7 +2,8 @@
 
 use std::{fmt, sync::Arc};
 
-use stentor_engine::{limits, task::TaskKind};
+use stentor_engine::task::TaskKind;
+use stentor_flow::limits;
 use stentor_raft_store::Stats;
 use stentor_telemetry::Figures;
 

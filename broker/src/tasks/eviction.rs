@@ -8,10 +8,10 @@ use stentor_engine::{
     apply, command,
     effect::Crowd,
     key::{Entity, Kind, Parts, RowKey},
-    limits,
     rows::Row,
     rules::Rules,
 };
+use stentor_flow::limits;
 use stentor_proto::{
     ids::{AppId, ConversationId, DeviceId, UserId},
     internal::Command,

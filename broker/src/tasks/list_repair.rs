@@ -1,4 +1,4 @@
-//! Makes users' lists agree with the participants again after a rescue. `stentor_engine::rescue::lists` has the rules.
+//! Makes users' lists agree with the participants again after a rescue. `stentor_control::rescue::lists` has the rules.
 //! Every command is an ordinary outbox item, so a repeat does no harm.
 
 use std::{
@@ -9,16 +9,15 @@ use std::{
 };
 
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
+use stentor_control::{health::NEWS, rescue::lists};
 use stentor_engine::{
     access, command,
     effect::Outcome,
-    health::NEWS,
     key::{Entity, Kind, RowKey},
-    limits,
-    rescue::lists,
     rows::Row,
     user::adder,
 };
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes,
     ids::{AppId, ConversationId, META_SHARD, Seq, ShardId, UserId},

@@ -11,9 +11,9 @@ use stentor_engine::{
     },
     effect::Outcome,
     key::{Entity, Parts, RowKey},
-    limits,
     rows::Row,
 };
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes,
     ids::{AppId, ConversationId, Seq, Slot, key_crc},

@@ -5,12 +5,12 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
 use rand::RngExt;
+use stentor_control::{cluster_time::ClusterTime, task_window::Window};
 use stentor_engine::{
-    cluster_time::ClusterTime,
     key::Parts,
-    limits,
-    task::{Task, TaskKind, Window},
+    task::{Task, TaskKind},
 };
+use stentor_flow::limits;
 use stentor_proto::{backoff::Draws, ids::AppId};
 use stentor_raft_store::{ReadError, ShardReader};
 use tokio::time::Instant;

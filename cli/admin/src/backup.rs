@@ -15,7 +15,7 @@ mod state;
 use serde_json::json;
 use stentor_backup::{BackupError, Key, Manifest, Place};
 use stentor_cli_core::{VerbFuture, cluster_file::ClusterFile, context, failure::Failure, files::size, output::Output};
-use stentor_engine::health::in_short;
+use stentor_control::health::in_short;
 use stentor_proto::ids::{AppId, ShardId};
 use stentor_transport::tls;
 

@@ -26,7 +26,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use serde_json::{Value, json};
 use stentor_cli_core::{VerbFuture, api::Api, args::ContextArgs, context, failure::Failure, output::Output};
-use stentor_engine::health::in_short;
+use stentor_control::health::in_short;
 use stentor_proto::{
     ids::ShardId,
     method::admin,

@@ -9,7 +9,6 @@ use std::{
 
 use futures_util::{TryFutureExt, future::BoxFuture};
 use parking_lot::Mutex;
-use stentor_engine::session::client::{RetryBudget, retry_after_ms};
 use stentor_proto::{
     Bytes, Message,
     backoff::{Backoff, Draws},
@@ -18,6 +17,7 @@ use stentor_proto::{
     reason::Reason,
     v1::Refusal,
 };
+use stentor_session::client::{RetryBudget, retry_after_ms};
 use stentor_transport::status;
 use stentor_transport::{
     grpc::{self, Channel},

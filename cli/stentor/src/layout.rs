@@ -27,7 +27,7 @@ use stentor_cli_core::{
     failure::Failure,
     keys,
 };
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_gateway::{BrokerAddress, GatewayConfig, GatewayLimits, WorkerNodeConfig};
 use stentor_proto::ids::{BrokerId, DeviceId, UserId};
 use stentor_transport::{Address, pki::Pki, role, tls::TlsFiles};

@@ -11,7 +11,7 @@ use std::{
 };
 
 use stentor_cli_core::output::Output;
-use stentor_engine::health::NEWS;
+use stentor_control::health::NEWS;
 use stentor_transport::request_context;
 use tracing::{Event, Level, Subscriber, level_filters::LevelFilter};
 use tracing_subscriber::{

@@ -9,7 +9,7 @@ use std::{
 use clap::Args;
 use stentor_broker::{Broker, BrokerConfig, ConfigError, Environment, ReadyError};
 use stentor_cli_core::{failure::Failure, output::Output, shutdown::terminated};
-use stentor_engine::health::NEWS;
+use stentor_control::health::NEWS;
 use stentor_gateway::{GatewayConfig, WorkerNode, WorkerNodeConfig};
 use stentor_transport::config::{self, NodeConfig, Written};
 use tokio::signal::unix::{SignalKind, signal};

@@ -114,7 +114,7 @@ impl Chat {
         bob.read(&self.tea, seq);
         until("the move reaches the gateway", async || moves() > before).await;
         // No metric shows the wait at the leader. The outcome must be the same wherever the move is by then.
-        tokio::time::sleep(Duration::from_millis(stentor_engine::limits::CURSOR_COALESCE_MS + 50)).await;
+        tokio::time::sleep(Duration::from_millis(stentor_flow::limits::CURSOR_COALESCE_MS + 50)).await;
     }
 
     async fn stored_receipt(&self) -> Option<Seq> {
@@ -211,7 +211,7 @@ async fn reading_many_conversations_at_once_loses_no_receipt() {
 async fn a_typing_signal_does_not_arrive_after_its_message() {
     let chat = Chat::start().await;
     let (bob, _) = chat.deliver("phone").await;
-    let types = async || chat.ann.signal(&chat.tea, stentor_engine::session::signals::TYPING, "").await.unwrap();
+    let types = async || chat.ann.signal(&chat.tea, stentor_session::signals::TYPING, "").await.unwrap();
     let is_signal = |item| match item {
         Incoming::Signal { .. } => Some(true),
         Incoming::Event { .. } => Some(false),

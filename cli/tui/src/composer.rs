@@ -1,6 +1,6 @@
 //! The multi-line input field. The cursor moves by graphemes, and the text is limited to the size of a message.
 
-use stentor_engine::limits;
+use stentor_flow::limits;
 use unicode_segmentation::UnicodeSegmentation;
 
 use super::text;

@@ -24,7 +24,7 @@ use stentor_cli_core::{
     shutdown, unix_time,
 };
 use stentor_client::{Client, ClientError, Create, From, Incoming, MemoryCursors, Message};
-use stentor_engine::health::NEWS;
+use stentor_control::health::NEWS;
 use stentor_proto::{
     ids::{ConversationId, DeviceId},
     reason::Reason,

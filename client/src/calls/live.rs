@@ -1,7 +1,8 @@
 //! Live rooms: following one without joining it, its viewer count, and applause.
 
-use stentor_engine::{limits::APPLAUSE_COUNTERS, session::client::Step};
+use stentor_flow::limits::APPLAUSE_COUNTERS;
 use stentor_proto::{method::conversations, reason::Reason, v1};
+use stentor_session::client::Step;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::{

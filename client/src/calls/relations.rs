@@ -1,6 +1,6 @@
 //! Calls about single messages: reactions, edits, deletions, pins, polls, threads, receipts and scheduled messages.
 
-use stentor_engine::entities;
+use stentor_content::entities;
 use stentor_proto::{
     method::{Method, messages},
     v1,

@@ -1,6 +1,6 @@
 //! Decides when the gateway is probed: while a response is overdue, and in the foreground unless the client saves its battery.
 
-use stentor_engine::session::client::Vigil;
+use stentor_session::client::Vigil;
 
 use super::Driver;
 use crate::dial::Link;

@@ -1,7 +1,7 @@
 //! Turns the session's outputs into replies to callers and items of the application's inbox.
 
-use stentor_engine::session::client::{Output, Step};
 use stentor_proto::v1;
+use stentor_session::client::{Output, Step};
 use tokio::time::Instant;
 
 use super::{Driver, End};

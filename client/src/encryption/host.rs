@@ -7,7 +7,7 @@ use std::sync::{
 
 use bytes::Bytes;
 use futures_util::{FutureExt, TryFutureExt, future::BoxFuture};
-use stentor_engine::limits::FRAME_OVERHEAD_BYTES;
+use stentor_flow::limits::FRAME_OVERHEAD_BYTES;
 use stentor_mls::{Change, Error, Result, Scan, pb::notice};
 use stentor_proto::{
     reason::Reason,

@@ -4,7 +4,6 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::{FutureExt, future::BoxFuture};
-use stentor_engine::session::signals;
 use stentor_mls::{Device, ENCRYPTED_TYPE, Error, Result, pb};
 use stentor_proto::{
     backoff::{Backoff, Draws},
@@ -12,6 +11,7 @@ use stentor_proto::{
     reason::Reason,
     v1::{self, request::Call},
 };
+use stentor_session::signals;
 use tokio::{
     sync::OnceCell,
     time::{sleep, timeout},

@@ -3,7 +3,7 @@
 use std::io::{self, SeekFrom};
 
 use bytes::Bytes;
-use stentor_engine::picture;
+use stentor_content::picture;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncSeek, AsyncSeekExt};
 
 use super::{TransferError, upload::Source};

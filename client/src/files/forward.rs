@@ -30,7 +30,7 @@ impl Client {
         }
         let (transfers, mut content, mut thumbnail) = (self.transfers(), Vec::new(), Vec::new());
         transfers.download(from, id, ..file.size, &mut content, |_| ()).await.map_err(error)?;
-        if file.has_thumbnail && (encrypts || stentor_engine::picture::needs_thumbnail(&file.content_type)) {
+        if file.has_thumbnail && (encrypts || stentor_content::picture::needs_thumbnail(&file.content_type)) {
             transfers.download_thumbnail(from, id, &mut thumbnail).await.map_err(error)?;
         }
         let upload = Upload {

@@ -9,7 +9,7 @@ use std::{
 };
 
 use bytes::{Bytes, BytesMut};
-use stentor_engine::picture;
+use stentor_content::picture;
 use stentor_mls::{
     ENCRYPTED_TYPE,
     files::{self as cipher, Decryptor, Encryptor, Part, SEGMENT_BYTES, TAG_BYTES},

@@ -4,7 +4,7 @@ use std::{io::SeekFrom, time::Duration};
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use bytes::Bytes;
-use stentor_engine::picture::remove_location;
+use stentor_content::picture::remove_location;
 use stentor_proto::reason::Reason;
 use stentor_transport::exchange::{Request, Response};
 use tokio::io::{AsyncRead, AsyncSeek, AsyncSeekExt};

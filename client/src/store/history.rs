@@ -4,11 +4,11 @@
 use std::collections::HashMap;
 
 use bytes::Bytes;
-use stentor_engine::folding::{self, Class};
 use stentor_proto::{
     record,
     v1::{self, EventHeader, HiddenReason, Relation, item::Item},
 };
+use stentor_session::folding::{self, Class};
 
 use super::{
     db::{Sql, unreadable},

@@ -9,12 +9,12 @@ use std::{
 
 use futures_util::{FutureExt, StreamExt, future::BoxFuture, stream::FuturesUnordered};
 use rusqlite::params;
-use stentor_engine::session::client::Step;
 use stentor_proto::{
     ids::key_crc,
     record,
     v1::{self, item::Item},
 };
+use stentor_session::client::Step;
 use tokio::{
     sync::{mpsc, watch},
     task::JoinHandle,

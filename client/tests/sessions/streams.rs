@@ -111,7 +111,7 @@ async fn what_waits_for_the_application_is_bounded_by_the_credit() {
     let c = id("c");
     client.subscribe(&c, From::Seq(Seq(0))).await.unwrap();
     peer.speech().await;
-    let cost = |seq| stentor_engine::session::client::credit_cost(&event(&c, seq, format!("body {seq}").as_bytes()));
+    let cost = |seq| stentor_session::client::credit_cost(&event(&c, seq, format!("body {seq}").as_bytes()));
     let (mut left, mut seq, mut granted) = (10_000, 0, 0);
     while left >= cost(seq + 1) {
         seq += 1;

@@ -7,10 +7,8 @@ pub use queue::{AuditQueue, store_audit_records};
 
 use std::{sync::Arc, time::Duration};
 
-use stentor_engine::{
-    health::NEWS,
-    ledger::{CLUSTER_APP, Ledger},
-};
+use stentor_control::health::NEWS;
+use stentor_engine::ledger::{CLUSTER_APP, Ledger};
 use stentor_proto::{
     Message,
     ids::{AppId, MAX_CONVERSATION_BYTES, UserId},

@@ -3,7 +3,8 @@
 use std::{ops::RangeInclusive, pin::Pin, sync::Arc, time::Duration};
 
 use futures_util::Stream;
-use stentor_engine::{effect::Outcome, limits, placement::SlotMap};
+use stentor_engine::{effect::Outcome, placement::SlotMap};
+use stentor_flow::limits;
 use stentor_gossip::Gossip;
 use stentor_proto::{
     Bytes,

@@ -1,7 +1,8 @@
 //! What each unary method costs of its caller's rates (docs/limits.md, "Rates"). A method without a line here costs one
 //! call if it is a read, and otherwise also one send with the bytes of its request.
 
-use stentor_engine::{apply::LEVEL, meta::rates::Meter, rate::Cost, rules::Rules};
+use stentor_control::rate_limit::Cost;
+use stentor_engine::{apply::LEVEL, meta::rates::Meter, rules::Rules};
 use stentor_proto::{
     Message,
     method::{self, Method, Retry, Visitor, conversations, encryption, messages, users},

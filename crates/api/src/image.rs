@@ -2,7 +2,8 @@
 //! can hold a picture of 250 million pixels.
 
 use bytes::Bytes;
-use stentor_engine::{avatar::MAX_BYTES, picture};
+use stentor_content::picture;
+use stentor_engine::avatar::MAX_BYTES;
 use stentor_proto::{reason::Reason, v1::Refusal};
 
 /// Pixels per side.

@@ -12,6 +12,7 @@ pub mod card;
 mod cluster;
 pub mod cost;
 pub mod cursor;
+pub mod decisions;
 mod feed_hints;
 mod grpc;
 mod handlers;

@@ -3,7 +3,7 @@
 //! The check applies only to users who do not exist yet. `apply` must not call it, because the Unicode tables change
 //! between builds.
 
-use stentor_engine::text::is_ignorable;
+use stentor_content::text::is_ignorable;
 use unicode_normalization::{UnicodeNormalization, is_nfc};
 use unicode_properties::{GeneralCategory, UnicodeGeneralCategory};
 

@@ -1,10 +1,10 @@
-//! Drives the admission control of `stentor_engine::overload` with a clock, permits and metrics.
+//! Drives the admission control of `stentor_control::overload` with a clock, permits and metrics.
 
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use prometheus_client::metrics::{counter::Counter, family::Family};
-use stentor_engine::overload::{Admission, Admitted, MIN_COST, Owner, Policy, Shed};
+use stentor_control::overload::{Admission, Admitted, MIN_COST, Owner, Policy, Shed};
 use stentor_proto::{
     method::{Method, messages},
     reason::Reason,

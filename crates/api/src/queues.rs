@@ -2,7 +2,8 @@
 
 use std::{thread::available_parallelism, time::Duration};
 
-use stentor_engine::{meta::rates::Meter, rate::Cost};
+use stentor_control::rate_limit::Cost;
+use stentor_engine::meta::rates::Meter;
 use stentor_proto::{
     ids::{AppId, UserId},
     reason::Reason,

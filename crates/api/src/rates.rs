@@ -2,10 +2,8 @@
 //! a user no more. `cost` says what a method costs.
 
 use parking_lot::Mutex;
-use stentor_engine::{
-    limits,
-    rate::{Class, Connection, Cost, Limited, Limiter, Payer, Rates, Terms},
-};
+use stentor_control::rate_limit::{Class, Connection, Cost, Limited, Limiter, Payer, Rates, Terms};
+use stentor_flow::limits;
 use stentor_proto::{
     ids::Slot,
     reason::Reason,

@@ -5,13 +5,10 @@ use std::{sync::Arc, time::Duration};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use parking_lot::Mutex;
-use stentor_engine::{
-    command,
-    conversation::read_state::receive::receive,
-    limits,
-    receipts::{self, InFlight, Update},
-};
+use stentor_engine::{command, conversation::read_state::receive::receive};
+use stentor_flow::limits;
 use stentor_proto::ids::{AppId, ConversationId, Seq, ShardId, UserId};
+use stentor_session::receipts::{self, InFlight, Update};
 use tokio::{
     sync::Notify,
     task::coop::consume_budget,

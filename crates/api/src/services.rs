@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use prometheus_client::metrics::counter::Counter;
-use stentor_engine::overload::Policy;
+use stentor_control::overload::Policy;
 use stentor_proto::{reason::Reason, v1::Refusal};
 use stentor_transport::{Host, outbound::Outbound, rtc::MediaServers};
 use tokio::sync::watch;

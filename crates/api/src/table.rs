@@ -5,7 +5,7 @@
 use std::future::ready;
 
 use futures_util::future::BoxFuture;
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_proto::{
     Message,
     internal::{Audience, change_participant::Change},

@@ -13,7 +13,7 @@ use std::{
 use futures_util::{Stream, StreamExt, future::select_ok, stream};
 use parking_lot::Mutex;
 use prometheus_client::metrics::{family::Family, gauge::Gauge};
-use stentor_engine::health::{NEWS, faults, round_trip::RoundTrip};
+use stentor_control::health::{NEWS, faults, round_trip::RoundTrip};
 use stentor_proto::{
     ids::BrokerId,
     internal::{

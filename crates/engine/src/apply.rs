@@ -30,7 +30,7 @@ pub const LEVEL: ApplyLevel = ApplyLevel(6);
 /// The level that adds runs of sends, and trims acknowledged results from a send state in batches.
 pub(crate) const RUNS: ApplyLevel = ApplyLevel(3);
 /// The level from which entries and their events can carry a display time.
-pub(crate) const TIMES: ApplyLevel = ApplyLevel(4);
+pub const TIMES: ApplyLevel = ApplyLevel(4);
 /// From this level on a client id keeps the whole first result: the conversation's version, and the salt of a join link.
 pub const FIRST_RESULTS: ApplyLevel = ApplyLevel(5);
 /// The level from which an app can be removed.

@@ -99,7 +99,8 @@ pub fn wrap(app: Bytes, target: Bytes, op: Op) -> Command {
     Command { app, target, key_crc, body_crc, op: Some(op) }
 }
 
-pub(crate) fn bytes(text: &str) -> Bytes {
+/// An id, as a command holds it.
+pub fn bytes(text: &str) -> Bytes {
     Bytes::copy_from_slice(text.as_bytes())
 }
 
@@ -183,7 +184,7 @@ pub(crate) fn checksums(command: &Command) -> Result<(), &'static str> {
 }
 
 /// A validated id as text.
-pub(crate) fn text(id: &[u8]) -> &str {
+pub fn text(id: &[u8]) -> &str {
     // Checked ids are UTF-8; an unchecked one would be the empty id, which no row has.
     std::str::from_utf8(id).unwrap_or_default()
 }

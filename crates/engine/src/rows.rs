@@ -226,7 +226,7 @@ pub trait Rows {
     fn remove_events(&mut self, conversation: &Entity, count: u64);
     /// What this entity has lost must leave the files soon, too.
     fn scrub(&mut self, _: &Entity) {}
-    /// The same for a replaced text, if the store can afford it ([`crate::scrub::Policy::covers_replaced`]).
+    /// The same for a replaced text, if the store can afford it ([`stentor_control::scrub::Policy::covers_replaced`]).
     fn scrub_replaced(&mut self, _: &Entity) {}
     /// The lowest seq that the shard may assign since its latest rescue; 0 if it was never rescued.
     fn seq_floor(&self) -> u64 {
@@ -331,7 +331,6 @@ impl Rows for MemoryRows {
     }
 }
 
-#[cfg(test)]
 mod commands;
 
 #[cfg(test)]

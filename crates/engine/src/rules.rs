@@ -3,9 +3,8 @@
 
 use std::ops::RangeInclusive;
 
+use stentor_content::fields;
 use stentor_proto::ids::ApplyLevel;
-
-use crate::fields;
 
 /// The limits at one apply level.
 #[derive(Debug, PartialEq, Eq)]

@@ -2,9 +2,9 @@
 
 // A test may stop at once: `unwrap` and `panic!` are how it says that something is not as it should be.
 #![allow(clippy::unwrap_used, clippy::panic)]
+#![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod bounds;
-mod gossip;
 mod model;
 mod runs;
 mod users;

@@ -3,10 +3,12 @@
 
 use std::net::SocketAddr;
 
-use stentor_engine::gossip::{address, detour, ip_bytes};
 use stentor_proto::{Bytes, internal::Detour};
 
-use crate::Gossip;
+use crate::{
+    Gossip,
+    protocol::{address, detour, ip_bytes},
+};
 
 /// A packet that another gateway has passed on.
 #[derive(Debug)]

@@ -1,11 +1,12 @@
 //! Runs gossip on a node: cluster membership, and which users are connected where. The logic is in
-//! `stentor_engine::gossip`; this crate adds the socket and the clock. Its lock is held briefly, and never across an
+//! [`protocol`]; the rest adds the socket and the clock. Its lock is held briefly, and never across an
 //! await.
 
 #![forbid(unsafe_code)]
 
 mod config;
 mod detour;
+pub mod protocol;
 mod run;
 mod watch;
 
@@ -17,7 +18,6 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use stentor_engine::gossip::{self, Device, Node, Seen, keys::KeyRing, user_key};
 use stentor_proto::{
     Bytes,
     internal::{NodeCard, UserStatus},
@@ -27,7 +27,11 @@ use stentor_transport::Host;
 use tokio::{sync::Notify, time::Instant};
 
 pub use self::{config::GossipConfig, detour::Detoured, run::start, watch::Watch};
-use self::{detour::OnDetour, watch::Watchers};
+use self::{
+    detour::OnDetour,
+    protocol::{Device, Node, Seen, keys::KeyRing, user_key},
+    watch::Watchers,
+};
 
 /// How long a list of connected users waits for the gateways, and how often it looks for their answers.
 const LISTING: (Duration, Duration) = (Duration::from_secs(1), Duration::from_millis(2));
@@ -51,14 +55,14 @@ struct Inner {
 }
 
 struct State {
-    gossip: gossip::Gossip,
+    gossip: protocol::Gossip,
     keys: KeyRing,
     watchers: Watchers,
 }
 
 impl Gossip {
     fn new(host: Host, addr: SocketAddr, card: NodeCard) -> Self {
-        let mut gossip = gossip::Gossip::new(addr, host.wall_ms(), host.random());
+        let mut gossip = protocol::Gossip::new(addr, host.wall_ms(), host.random());
         gossip.set_card(card);
         let state = State { gossip, keys: KeyRing::default(), watchers: Watchers::default() };
         Self(Arc::new(Inner {
@@ -116,7 +120,7 @@ impl Gossip {
 
     /// Tells the watchers of [`gossip::profile_topic`] on all nodes that a user's profile has changed.
     pub fn profile_changed(&self, app: &str, user: &str) {
-        let topic = gossip::profile_topic(app, user);
+        let topic = protocol::profile_topic(app, user);
         self.tell(|gossip, now_ms| gossip.announce(now_ms, &topic));
     }
 
@@ -131,7 +135,7 @@ impl Gossip {
     /// As [`Watch::until_known`].
     pub async fn look_up(&self, app: &str, users: &[&str]) -> Result<Vec<Seen>, Refusal> {
         let keys: Vec<String> = users.iter().map(|user| user_key(app, user)).collect();
-        let see = |gossip: &gossip::Gossip| -> Vec<Seen> {
+        let see = |gossip: &protocol::Gossip| -> Vec<Seen> {
             keys.iter().map(|key| gossip.see(key).unwrap_or_default()).collect()
         };
         {
@@ -218,7 +222,7 @@ impl Gossip {
         self.0.started.elapsed().as_millis() as u64
     }
 
-    fn tell(&self, what: impl FnOnce(&mut gossip::Gossip, u64)) {
+    fn tell(&self, what: impl FnOnce(&mut protocol::Gossip, u64)) {
         let now_ms = self.now_ms();
         what(&mut self.0.state.lock().gossip, now_ms);
         self.0.wake.notify_one();

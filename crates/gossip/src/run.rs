@@ -5,7 +5,6 @@ use std::{
     time::Duration,
 };
 
-use stentor_engine::gossip::Outgoing;
 use stentor_proto::internal::NodeCard;
 use stentor_transport::{
     Address, Host,
@@ -14,7 +13,7 @@ use stentor_transport::{
 };
 use tokio::{task::JoinSet, time::sleep_until};
 
-use crate::{Gossip, GossipConfig};
+use crate::{Gossip, GossipConfig, protocol::Outgoing};
 
 /// Datagrams that are taken before anything else is done.
 const BURST: usize = 256;

@@ -4,14 +4,13 @@ use std::{collections::BTreeSet, ops::Range, sync::Arc, time::Duration};
 
 use hashbrown::HashMap;
 use parking_lot::Mutex;
-use stentor_engine::gossip;
 use stentor_proto::{reason::Reason, v1::Refusal};
 use tokio::{
     sync::Notify,
     time::{Instant, timeout},
 };
 
-use crate::Gossip;
+use crate::{Gossip, protocol};
 
 /// How long a reader waits for a home. A dead one is replaced sooner.
 const KNOWN_WITHIN: Duration = Duration::from_secs(8);
@@ -46,22 +45,22 @@ impl Watchers {
     pub(crate) fn tell(&self, changed: BTreeSet<Box<str>>) {
         for key in changed {
             self.users.get(&key).into_iter().flatten().for_each(|news| news.tell(&key));
-            if let Some(followers) = self.apps.get(gossip::app_of(&key)) {
-                let slot = gossip::slot_of(&key).0;
+            if let Some(followers) = self.apps.get(protocol::app_of(&key)) {
+                let slot = protocol::slot_of(&key).0;
                 followers.iter().filter(|(slots, _)| slots.contains(&slot)).for_each(|(_, news)| news.tell(&key));
             }
         }
     }
 
-    fn add(&mut self, gossip: &mut gossip::Gossip, key: &str, news: &Arc<News>) {
+    fn add(&mut self, gossip: &mut protocol::Gossip, key: &str, news: &Arc<News>) {
         gossip.watch(key);
-        let watchers = gossip::map::get_or_insert_with(&mut self.users, key, Vec::new);
+        let watchers = protocol::map::get_or_insert_with(&mut self.users, key, Vec::new);
         if let Err(at) = watchers.binary_search_by_key(&Arc::as_ptr(news), Arc::as_ptr) {
             watchers.insert(at, news.clone());
         }
     }
 
-    fn remove(&mut self, gossip: &mut gossip::Gossip, key: &str, news: &Arc<News>) {
+    fn remove(&mut self, gossip: &mut protocol::Gossip, key: &str, news: &Arc<News>) {
         let Some(watchers) = self.users.get_mut(key) else { return };
         if let Ok(at) = watchers.binary_search_by_key(&Arc::as_ptr(news), Arc::as_ptr) {
             watchers.remove(at);
@@ -72,7 +71,7 @@ impl Watchers {
         }
     }
 
-    fn unfollow(&mut self, gossip: &mut gossip::Gossip, app: &str, slots: &Range<u16>, news: &Arc<News>) {
+    fn unfollow(&mut self, gossip: &mut protocol::Gossip, app: &str, slots: &Range<u16>, news: &Arc<News>) {
         gossip.unfollow(app, slots);
         let Some(followers) = self.apps.get_mut(app) else { return };
         if let Some(at) = followers.iter().position(|(of, other)| of == slots && Arc::ptr_eq(other, news)) {
@@ -97,7 +96,7 @@ impl Watch {
         Self { gossip, keys: BTreeSet::new(), followed: None, news: Arc::default() }
     }
 
-    /// From now on it is about these (`stentor_engine::gossip::user_key`).
+    /// From now on it is about these (`crate::protocol::user_key`).
     pub fn set(&mut self, keys: BTreeSet<String>) {
         if keys == self.keys {
             return;
@@ -115,7 +114,7 @@ impl Watch {
         {
             let mut state = self.gossip.0.state.lock();
             state.gossip.follow(app, slots.clone());
-            gossip::map::get_or_insert_with(&mut state.watchers.apps, app, Vec::new)
+            protocol::map::get_or_insert_with(&mut state.watchers.apps, app, Vec::new)
                 .push((slots.clone(), self.news.clone()));
         }
         self.unfollow();

@@ -1,5 +1,5 @@
 //! The work queue for everything that callers share on a node: a fair semaphore, and CPU work on blocking threads.
-//! `stentor_engine::fair` decides the order. Dropping a future cancels its job.
+//! `stentor_flow::fair` decides the order. Dropping a future cancels its job.
 
 #![forbid(unsafe_code)]
 
@@ -9,8 +9,8 @@ mod tests;
 use std::{sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
-use stentor_engine::fair::{FairQueue, JobId};
-pub use stentor_engine::fair::{Owner, QueueLimits};
+use stentor_flow::fair::{FairQueue, JobId};
+pub use stentor_flow::fair::{Owner, QueueLimits};
 use stentor_proto::{reason::Reason, v1::Refusal};
 use tokio::{
     sync::oneshot,

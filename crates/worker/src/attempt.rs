@@ -1,7 +1,8 @@
 //! Judges one request to a webhook or to a bot's webhook. The retries of both follow from this result.
 
-use stentor_engine::webhook::{Cause, Failure, MAX_RETRY_AFTER_MS};
 use stentor_transport::outbound::{OutboundError, Response};
+
+use crate::decisions::{Cause, Failure, MAX_RETRY_AFTER_MS};
 
 /// Returns the metrics' label `result`, and the response if it is a success.
 pub fn judge_attempt(sent: Result<Response, OutboundError>, now_ms: u64) -> (&'static str, Result<Response, Failure>) {

@@ -4,6 +4,7 @@
 
 mod attempt;
 mod consumer;
+pub mod decisions;
 mod runtime;
 
 pub use attempt::judge_attempt;

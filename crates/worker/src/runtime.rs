@@ -17,11 +17,7 @@ use prometheus_client::{
     registry::Registry,
 };
 use serde::{Deserialize, Serialize};
-use stentor_api::{Cluster, Handlers};
-use stentor_engine::{
-    consumer_groups,
-    workers::{members, owner},
-};
+use stentor_api::{Cluster, Handlers, decisions::consumer_groups};
 use stentor_proto::ids::{AppId, ShardId};
 use stentor_transport::token::Keys;
 use tokio::{
@@ -31,7 +27,10 @@ use tokio::{
 };
 
 use self::{jobs::Job, supervisor::Supervisor};
-use crate::Consumer;
+use crate::{
+    Consumer,
+    decisions::assignment::{members, owner},
+};
 
 /// How often the settings and the members are compared with what runs.
 const TICK: Duration = Duration::from_millis(500);

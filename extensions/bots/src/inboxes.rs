@@ -11,12 +11,11 @@ use std::{
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use prometheus_client::{metrics::counter::Counter, registry::Registry};
-use stentor_api::Handlers;
-use stentor_engine::bot::{
-    audience::{self, CONSUMER},
-    numbers, scope,
-    trail::Trail,
+use stentor_api::{
+    Handlers,
+    decisions::bot::audience::{self, CONSUMER},
 };
+use stentor_engine::bot::{numbers, scope};
 use stentor_proto::{
     ids::UserId,
     internal::{BotCheck, BotMember, BotUpdateRow, FeedEventsRead, FeedItem, Integrations},
@@ -26,6 +25,8 @@ use stentor_proto::{
 use stentor_transport::token::Claims;
 use stentor_worker::{ShardFeed, retried};
 use tokio::time::{Instant, sleep};
+
+use crate::decisions::trail::Trail;
 
 const READ_ENTRIES: u32 = 500;
 /// Conversations or bots that are served at a time.

@@ -2,10 +2,11 @@
 
 #![forbid(unsafe_code)]
 
+pub mod decisions;
 mod inboxes;
 mod webhooks;
 
-use stentor_engine::bot::audience::CONSUMER;
+use stentor_api::decisions::bot::audience::CONSUMER;
 use stentor_gateway::extension::Extension;
 
 use self::webhooks::BotWebhooks;

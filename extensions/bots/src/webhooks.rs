@@ -1,5 +1,5 @@
 //! Delivers bots' inboxes to their webhooks. The holder of a shard's consumer `bots` serves the bots whose inbox is in that
-//! shard, so the feed's lease keeps two workers from serving one bot. `stentor_engine::bot::delivery` decides.
+//! shard, so the feed's lease keeps two workers from serving one bot. `crate::decisions::delivery` decides.
 
 mod courier;
 mod request;
@@ -9,7 +9,8 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures_util::{FutureExt, future::BoxFuture};
 use prometheus_client::registry::Registry;
-use stentor_engine::bot::{audience::CONSUMER, delivery::webhook_of, scope::user_of};
+use stentor_api::decisions::bot::audience::CONSUMER;
+use stentor_engine::bot::scope::user_of;
 use stentor_proto::{
     ids::AppId,
     internal::{Integrations, StoredBot},
@@ -20,7 +21,7 @@ use stentor_worker::{Consumer, Lease, ShardFeed};
 use tokio::{sync::watch, task::JoinSet, time::sleep};
 
 use self::{courier::Courier, request::Metrics, suspended::SuspendedBots};
-use crate::inboxes::BotInboxes;
+use crate::{decisions::delivery::webhook_of, inboxes::BotInboxes};
 
 /// How often this node's copy of the settings is checked for changes.
 const TICK: Duration = Duration::from_millis(250);

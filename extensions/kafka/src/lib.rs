@@ -19,7 +19,7 @@ use std::{
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use prometheus_client::{metrics::counter::Counter, registry::Registry};
-use stentor_engine::webhook::kafka::CONSUMER;
+use stentor_engine::integrations::webhook::kafka::CONSUMER;
 use stentor_gateway::extension::Extension;
 use stentor_proto::{
     ids::AppId,

@@ -8,7 +8,7 @@ use kafka_protocol::{
         RecordBatchEncoder, RecordEncodeOptions, TimestampType,
     },
 };
-use stentor_engine::webhook::{kafka, type_of};
+use stentor_engine::integrations::webhook::{kafka, type_of};
 use stentor_proto::v1::{FeedEntry, KafkaCompression, KafkaSink};
 use stentor_webhooks::export;
 

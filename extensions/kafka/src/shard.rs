@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use stentor_engine::webhook::{kafka, passes};
+use stentor_engine::integrations::webhook::{kafka, passes};
 use stentor_proto::{
     Message,
     internal::{FeedItem, KafkaCheckpoint},

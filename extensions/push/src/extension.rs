@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use stentor_api::{Handlers, PushChecks, PushTester};
-use stentor_engine::push::{CONSUMER, message::test_payload};
+use stentor_api::{Handlers, PushChecks, PushTester, decisions::push::message::test_payload};
+use stentor_engine::integrations::push::CONSUMER;
 use stentor_gateway::{
     StartError,
     extension::{Extension, Setup},

@@ -7,6 +7,7 @@ mod apns;
 mod cache;
 mod consumer;
 pub mod credentials;
+pub mod decisions;
 mod extension;
 mod fcm;
 mod notification;

@@ -6,7 +6,8 @@ use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use jiff::Timestamp;
 use ring::digest::{SHA256, digest};
 use serde_json::{Map, Value, json};
-use stentor_engine::push::{message::CLEAR, providers, rtc, texts};
+use stentor_api::decisions::push::{message::CLEAR, rtc, texts};
+use stentor_engine::integrations::push::providers;
 use stentor_proto::{
     internal::{Integrations, PushRegistration},
     reason::Reason,

@@ -3,8 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use stentor_api::{Budget, Handlers, queue_owner};
-use stentor_engine::{bot::methods, limits, meta::rates::Meter, rate::Cost, text::Text};
+use stentor_api::{Budget, Handlers, decisions::bot::methods, queue_owner};
+use stentor_content::text::Text;
+use stentor_control::rate_limit::Cost;
+use stentor_engine::meta::rates::Meter;
+use stentor_flow::limits;
 use stentor_proto::{
     method::{Method, conversations, messages},
     reason::Reason,

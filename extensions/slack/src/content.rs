@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
-use stentor_engine::{
+use stentor_content::{
     fields::PUSH_TEXT,
     text::{Text, end_of},
 };

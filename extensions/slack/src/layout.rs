@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use serde_json::Value;
-use stentor_engine::text::Text;
+use stentor_content::text::Text;
 use stentor_proto::v1::EntityKind;
 
 use crate::mrkdwn::{self, Level, Parser};

@@ -1,7 +1,7 @@
 //! Converts Slack's markup `mrkdwn`, and the same subset of Markdown: mentions, links, emoji, code, emphasis and quotations.
 //! It has no errors: what is not markup is text.
 
-use stentor_engine::text::Text;
+use stentor_content::text::Text;
 use stentor_proto::v1::EntityKind;
 
 use crate::{

@@ -2,7 +2,7 @@
 //! remove a message at Slack is refused, since the message would otherwise be seen where its sender did not want it.
 
 use serde_json::Value;
-use stentor_engine::text::prefix;
+use stentor_content::text::prefix;
 use stentor_proto::v1::Send;
 
 use crate::{

@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use stentor_engine::text::name_length;
+use stentor_content::text::name_length;
 use stentor_proto::v1::EntityKind;
 
 use crate::{emoji::shortcode, mrkdwn::Level, tag::Tag};

@@ -1,6 +1,6 @@
 //! Parses mentions and links. Other angle brackets, as in `a < b`, `<nil>` and `Vec<std::string>`, are text.
 
-use stentor_engine::entities::is_link;
+use stentor_content::entities::is_link;
 use stentor_proto::ids::UserId;
 
 const EVERYBODY: [&str; 3] = ["here", "channel", "everyone"];

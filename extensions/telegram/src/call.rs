@@ -4,14 +4,14 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
 use serde_json::Value;
-use stentor_api::{Budget, Handlers, queue_owner};
+use stentor_api::{Budget, Handlers, decisions::bot::audience, queue_owner};
+use stentor_content::text::Text;
+use stentor_control::rate_limit::Cost;
 use stentor_engine::{
-    bot::{audience, numbers::other_user, scope},
-    limits,
+    bot::{numbers::other_user, scope},
     meta::rates::Meter,
-    rate::Cost,
-    text::Text,
 };
+use stentor_flow::limits;
 use stentor_gateway::extension::BotFiles;
 use stentor_proto::{
     ids::AppId,

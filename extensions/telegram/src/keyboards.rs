@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-pub(crate) use stentor_engine::bot::buttons::BUTTONS;
-use stentor_engine::{bot::buttons::KEYBOARD, text::Text};
+pub(crate) use stentor_content::buttons::BUTTONS;
+use stentor_content::{buttons::KEYBOARD, text::Text};
 
 use crate::{Error, options::refused};
 

@@ -3,11 +3,8 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
-use stentor_engine::{
-    bot::numbers::{chat_number, other_user, user_number},
-    entities::POLL_OPTIONS,
-    fields::FORWARDED_FROM,
-};
+use stentor_content::{entities::POLL_OPTIONS, fields::FORWARDED_FROM};
+use stentor_engine::bot::numbers::{chat_number, other_user, user_number};
 use stentor_proto::{
     ids::AppId,
     v1::{Attachment, Bot, ConversationKind, Event, File, FileKind, Relation, event::Content},

@@ -4,7 +4,7 @@
 //! updates of the inbox are confirmed, and no gateway keeps state.
 
 use serde_json::{Value, json};
-use stentor_engine::bot::audience::{MEMBERS, REACTIONS};
+use stentor_api::decisions::bot::audience::{MEMBERS, REACTIONS};
 use stentor_proto::{
     ids::AppId,
     internal::StoredBot,

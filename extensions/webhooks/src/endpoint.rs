@@ -12,17 +12,21 @@ use std::{
 use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
 use stentor_api::Cluster;
-use stentor_engine::webhook::{Failure, Health, MAX_FAILING, settings::signing_secrets};
+use stentor_engine::integrations::webhook::settings::signing_secrets;
 use stentor_proto::{
     ids::AppId,
     internal::WebhookEndpoint,
     v1::{DeliveryFilter, WebhookSettings},
 };
 use stentor_transport::{outbound::Request, webhook::headers};
-use stentor_worker::judge_attempt;
+use stentor_worker::{
+    decisions::{Failure, Health},
+    judge_attempt,
+};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::{Webhooks, metrics::Labels};
+use crate::decisions::MAX_FAILING;
 
 /// Requests of one worker to fast receivers, and as many to slow ones. Each webhook also has one of its own.
 const POOL_REQUESTS: usize = 256;

@@ -3,14 +3,15 @@
 use std::sync::LazyLock;
 
 use prost_reflect::{DescriptorPool, DynamicMessage, MessageDescriptor};
-use stentor_engine::webhook::{notes, payload, short_error, strip_content, type_of};
+use stentor_api::decisions::webhook::{notes, payload};
+use stentor_engine::integrations::webhook::{strip_content, type_of};
 use stentor_proto::{
     Bytes, DESCRIPTORS, Message,
     internal::DeliveryReport,
     reason::Reason,
     v1::{FeedEntry, Refusal},
 };
-use stentor_worker::{Progress, ShardFeed};
+use stentor_worker::{Progress, ShardFeed, decisions::short_error};
 
 static ENTRY: LazyLock<Option<MessageDescriptor>> =
     LazyLock::new(|| DescriptorPool::decode(DESCRIPTORS).ok()?.get_message_by_name("stentor.v1.FeedEntry"));

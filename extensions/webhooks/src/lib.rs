@@ -1,7 +1,8 @@
-//! Delivers an app's feed to its webhooks. `stentor_engine::webhook` decides; this crate reads, sends and waits.
+//! Delivers an app's feed to its webhooks. `decisions` orders the requests; the rest reads, sends and waits.
 
 #![forbid(unsafe_code)]
 
+pub mod decisions;
 mod endpoint;
 pub mod export;
 mod metrics;
@@ -12,8 +13,7 @@ use std::sync::Arc;
 
 use futures_util::{future::BoxFuture, stream::BoxStream};
 use prometheus_client::registry::Registry;
-use stentor_api::Cluster;
-use stentor_engine::webhook::consumer_name;
+use stentor_api::{Cluster, decisions::webhook::consumer_name};
 use stentor_gateway::extension::Extension;
 use stentor_proto::{
     ids::{AppId, ShardId},

@@ -17,12 +17,12 @@ use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 use ring::digest::{SHA256, digest};
 use serde_json::json;
-use stentor_api::Cluster;
-use stentor_engine::{
-    gossip::{Seen, slot_of},
-    webhook::{OFFLINE, ONLINE, payload, wants_type},
+use stentor_api::{Cluster, decisions::webhook::payload};
+use stentor_engine::integrations::webhook::{OFFLINE, ONLINE, wants_type};
+use stentor_gossip::{
+    Watch,
+    protocol::{Seen, slot_of},
 };
-use stentor_gossip::Watch;
 use stentor_proto::{
     ids::{AppId, ShardId, Slot},
     internal::WebhookEndpoint,
@@ -220,7 +220,7 @@ async fn send(delivery: &Delivery, Change { type_name, user, time_ms }: Change) 
 
 #[cfg(test)]
 mod tests {
-    use stentor_engine::gossip::Device;
+    use stentor_gossip::protocol::Device;
     use stentor_proto::v1::PresenceState;
 
     use super::*;

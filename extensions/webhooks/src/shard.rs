@@ -4,18 +4,17 @@
 use std::{sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
-use stentor_api::Handlers;
-use stentor_engine::webhook::{
-    Action, Cause, Counts, Failure, JobId, Lanes, RetryRules,
-    batch::{self, Batch},
-    notes, passes,
-};
+use stentor_api::{Handlers, decisions::webhook::notes};
+use stentor_engine::integrations::webhook::passes;
 use stentor_proto::{
     internal::{FeedEventsRead, FeedItem, FeedNote, Integrations},
     reason::Reason,
     v1::{FeedEntry, Refusal},
 };
-use stentor_worker::{Progress, ShardFeed};
+use stentor_worker::{
+    Progress, ShardFeed,
+    decisions::{Cause, Failure},
+};
 use tokio::{
     sync::{Notify, watch},
     task::JoinSet,
@@ -27,7 +26,13 @@ use super::{
     endpoint::{Config, Endpoint, Permit, Sent},
     presence,
 };
-use crate::export::{self, Report};
+use crate::{
+    decisions::{
+        Action, Counts, JobId, Lanes, RetryRules,
+        batch::{self, Batch},
+    },
+    export::{self, Report},
+};
 
 /// How often the settings are compared, and the notes are handed to the runtime.
 const TICK: Duration = Duration::from_secs(1);

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use stentor_engine::session::client::Output;
+use stentor_session::client::Output;
 
 use crate::{
     contacts, disco, error::StanzaError, jid::Target, messages, ns, pep, profiles, rooms, session::Session, upload,

@@ -10,7 +10,6 @@ use std::{
 use bytes::{Bytes, BytesMut};
 use futures_util::future::{BoxFuture, ready};
 use prost::Message;
-use stentor_engine::session::client::{Config, Output, Step};
 use stentor_proto::{
     frame::{self, ClientFrame, ServerFrame},
     ids::{ConversationId, Seq, UserId},
@@ -18,6 +17,7 @@ use stentor_proto::{
     record,
     v1::{self, request::Call, response},
 };
+use stentor_session::client::{Config, Output, Step};
 
 use crate::{
     dispatch,

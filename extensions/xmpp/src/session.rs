@@ -11,13 +11,13 @@ use std::{
 
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use stentor_engine::session::client::{DeviceSession, SendAnswer};
 use stentor_proto::{
     ids::{ConversationId, Seq, UserId},
     method::Method,
     reason::Reason,
     v1::{self, Refusal, response},
 };
+use stentor_session::client::{DeviceSession, SendAnswer};
 use tokio::sync::{Notify, oneshot};
 
 use crate::{contacts, jid::Domain, messages, pep, profiles, rooms, xml::Element};

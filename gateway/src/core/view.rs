@@ -6,9 +6,10 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use stentor_control::upgrade;
 use stentor_engine::{
     placement::{ShardInfo, SlotMap},
-    rules, slots, upgrade,
+    rules, slots,
 };
 use stentor_proto::{
     ids::{BrokerId, ShardId, Slot},

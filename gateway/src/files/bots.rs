@@ -6,7 +6,7 @@ use std::{sync::Arc, time::Duration};
 use bytes::Bytes;
 use http::{HeaderValue, Method, Request, header, request::Parts};
 use stentor_api::Handlers;
-use stentor_engine::picture;
+use stentor_content::picture;
 use stentor_proto::{
     reason::Reason,
     v1::{File, FileKind, Refusal},

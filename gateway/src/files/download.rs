@@ -6,10 +6,8 @@ use std::ops::Range;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use http::{Method, StatusCode};
 use stentor_api::Budget;
-use stentor_engine::{
-    meta::rates::Meter,
-    rate::{Class, Cost, Payer},
-};
+use stentor_control::rate_limit::{Class, Cost, Payer};
+use stentor_engine::meta::rates::Meter;
 use stentor_files::inspect::thumbnail_type;
 use stentor_proto::{
     reason::Reason,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use http::{Method, Request, StatusCode, header, request::Parts};
 use stentor_api::{Budget, Handlers};
-use stentor_engine::rate::Cost;
+use stentor_control::rate_limit::Cost;
 use stentor_proto::{ids::ConversationId, reason::Reason, v1::Refusal};
 use stentor_transport::{
     file_route::{self, RequestBody, ResponseBody},

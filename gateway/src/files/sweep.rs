@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration, time::SystemTime};
 
 use stentor_api::Handlers;
-use stentor_engine::{cluster_time::MAX_SKEW_MS, health::NEWS};
+use stentor_control::{cluster_time::MAX_SKEW_MS, health::NEWS};
 use stentor_files::sweep::{Rows, SweepError, Sweeper, Swept};
 use stentor_proto::{
     ids::{AppId, SLOTS, ShardId},

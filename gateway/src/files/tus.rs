@@ -4,7 +4,8 @@
 use std::time::{Duration, UNIX_EPOCH};
 
 use http::{Method, StatusCode};
-use stentor_engine::{meta::rates::Meter, rate::Cost};
+use stentor_control::rate_limit::Cost;
+use stentor_engine::meta::rates::Meter;
 use stentor_files::{Chain, FRAME_BYTES, inspect::takes_thumbnail};
 use stentor_proto::{
     reason::Reason,

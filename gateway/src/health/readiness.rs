@@ -1,10 +1,10 @@
-//! Keeps the readiness of a gateway or worker true. While `stentor_engine::health::cut_off` says so, the node is not ready
+//! Keeps the readiness of a gateway or worker true. While `stentor_control::health::cut_off` says so, the node is not ready
 //! and leaves its devices and consumers to the others.
 
 use std::{sync::Arc, time::Duration};
 
 use stentor_api::Health;
-use stentor_engine::health::{NEWS, cut_off::CutOff};
+use stentor_control::health::{NEWS, cut_off::CutOff};
 use stentor_transport::probes::Probes;
 
 use crate::{core::Core, wait_ready};
@@ -73,8 +73,7 @@ impl Core {
 
     /// How long a device may take to leave.
     pub(crate) fn drain_ms(&self) -> u32 {
-        let limit_ms =
-            if *self.services.draining.borrow() { u32::MAX } else { stentor_engine::limits::CUT_OFF_DRAIN_MS };
+        let limit_ms = if *self.services.draining.borrow() { u32::MAX } else { stentor_flow::limits::CUT_OFF_DRAIN_MS };
         self.config.limits.drain_ms.min(limit_ms)
     }
 

@@ -2,7 +2,7 @@
 
 use std::{fmt, sync::Arc};
 
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_telemetry::Figures;
 use stentor_transport::quic;
 

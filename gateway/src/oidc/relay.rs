@@ -18,7 +18,7 @@ use http::{Method, Request, StatusCode};
 use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
-use stentor_engine::rate::{Bucket, Rate};
+use stentor_flow::rate::{Bucket, Rate};
 use stentor_queue::{Owner, QueueLimits, WorkQueue};
 use stentor_transport::{
     admission::subscriber,

@@ -3,18 +3,15 @@
 use std::collections::BTreeMap;
 
 use stentor_api::cursor::move_target;
-use stentor_engine::{
-    command,
-    effect::Outcome,
-    limits,
-    session::server::{CursorKind, Moves},
-};
+use stentor_engine::{command, effect::Outcome};
+use stentor_flow::limits;
 use stentor_proto::{
     ids::{ConversationId, Seq, ShardId},
     internal::Audience,
     reason::Reason,
     v1::{self, Refusal},
 };
+use stentor_session::server::{CursorKind, Moves};
 
 use super::{Session, unexpected};
 use crate::inbox::{Purpose, Reply};

@@ -4,22 +4,19 @@
 use std::{sync::Arc, time::Duration};
 
 use stentor_api::Handlers;
-use stentor_engine::{
-    command,
-    effect::Outcome,
-    limits,
-    session::{
-        frames,
-        lifetime::Lifetime,
-        server::{Credit, Cursors, Greeting, Server, greet as check_hello},
-    },
-};
+use stentor_engine::{command, effect::Outcome};
+use stentor_flow::limits;
 use stentor_proto::{
     frame::{ClientFrame, MAX_RESUME_BYTES},
     ids::SessionNo,
     internal::{SignIn, UserStatus},
     reason::Reason,
     v1::{self, Refusal},
+};
+use stentor_session::{
+    frames,
+    lifetime::Lifetime,
+    server::{Credit, Cursors, Greeting, Server, greet as check_hello},
 };
 use stentor_transport::{
     quic::{FrameReader, ReadError},

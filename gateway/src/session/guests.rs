@@ -3,7 +3,8 @@
 
 use std::sync::Arc;
 
-use stentor_engine::{conversation::public::NOBODY, limits, session::server::Server};
+use stentor_engine::conversation::public::NOBODY;
+use stentor_flow::limits;
 use stentor_proto::{
     frame::ClientFrame,
     ids::{ConversationId, DeviceId, SessionNo},
@@ -11,6 +12,7 @@ use stentor_proto::{
     reason::Reason,
     v1::{self, Refusal, request::Call, response},
 };
+use stentor_session::server::Server;
 use stentor_transport::token::Caller;
 
 use super::Session;

@@ -1,17 +1,15 @@
 //! Follows the user's conversation list: reads it at resume and again when the user's own stream advances, so that new
-//! conversations start streaming by themselves. `session::listing` in the engine decides what to read and when.
+//! conversations start streaming by themselves. `stentor_session::listing` decides what to read and when.
 
-use stentor_engine::{
-    limits,
-    rescue::floor,
-    session::listing::{Ask, Listed},
-};
+use stentor_engine::rescue::floor;
+use stentor_flow::limits;
 use stentor_proto::{
     ids::ShardId,
     internal::{self, gateway_frame::Frame, lookup, lookup_done::Result::Conversations},
     reason::Reason,
     v1::{self, Refusal},
 };
+use stentor_session::listing::{Ask, Listed};
 
 use super::{Session, unexpected};
 use crate::{

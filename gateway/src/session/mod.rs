@@ -1,5 +1,5 @@
 //! The task of one device connection: reads frames, processes broker responses and writes frames, without blocking in
-//! between. The engine decides (`session::server`, `delivery`) and this module carries it out. Memory per device is
+//! between. `stentor_session` decides (`server`, `delivery`) and this module carries it out. Memory per device is
 //! bounded, and a slow device never delays another.
 
 mod cursors;
@@ -26,21 +26,19 @@ use std::{pin::pin, sync::Arc, time::Duration};
 
 use futures_util::FutureExt;
 use rand::RngExt;
-use stentor_engine::{
-    limits,
-    session::{
-        lifetime::Lifetime,
-        listing::Listing,
-        server::{Credit, Cursors, Server},
-        signals::Gate,
-    },
-};
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes,
     frame::{BadFrame, ClientFrame},
     ids::ShardId,
     reason::Reason,
     v1::{self, Refusal},
+};
+use stentor_session::{
+    lifetime::Lifetime,
+    listing::Listing,
+    server::{Credit, Cursors, Server},
+    signals::Gate,
 };
 use stentor_transport::{
     admission::Admission,

@@ -5,7 +5,7 @@
 use std::collections::VecDeque;
 
 use bytes::{Bytes, BytesMut};
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_proto::frame::ServerFrame;
 
 /// Frames that are handed to the writer at a time.

@@ -3,16 +3,14 @@
 
 use futures_util::StreamExt;
 use stentor_api::{Handlers, PresenceChanges};
-use stentor_engine::{
-    gossip::{Device, device_hash},
-    limits,
-    session::activity::Activity,
-};
+use stentor_flow::limits;
+use stentor_gossip::protocol::{Device, device_hash};
 use stentor_proto::{
     frame::ClientFrame,
     internal::UserStatus,
     v1::{self, GetPresenceResponse, PresenceState, Refusal, response},
 };
+use stentor_session::activity::Activity;
 
 use super::Session;
 

@@ -3,7 +3,7 @@
 use std::future::pending;
 
 use stentor_api::{Handlers, ProfileWatch};
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes, Message,
     reason::Reason,

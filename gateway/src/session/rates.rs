@@ -4,13 +4,11 @@
 use std::sync::Arc;
 
 use stentor_api::Budget;
-use stentor_engine::{
-    limits,
-    meta::rates::Meter,
-    rate::{Class, Connection, Cost, Layer, Payer},
-    session::server::HeldBack,
-};
+use stentor_control::rate_limit::{Class, Connection, Cost, Layer, Payer};
+use stentor_engine::meta::rates::Meter;
+use stentor_flow::limits;
 use stentor_proto::{ids::ShardId, reason::Reason, v1::Refusal};
+use stentor_session::server::HeldBack;
 use stentor_transport::token::Caller;
 
 use super::Session;

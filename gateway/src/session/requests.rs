@@ -4,7 +4,7 @@ use std::{future::pending, pin::Pin};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use stentor_api::Handlers;
-use stentor_engine::{limits, session::frames};
+use stentor_flow::limits;
 use stentor_proto::{
     method::{
         Method,
@@ -13,6 +13,7 @@ use stentor_proto::{
     reason::Reason,
     v1::{self, Refusal, response},
 };
+use stentor_session::frames;
 use stentor_transport::token::Claims;
 
 use super::{Session, renewal, rtc::Joined};

@@ -3,7 +3,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use stentor_engine::{command, conversation::rtc, effect::Outcome, limits};
+use stentor_engine::{command, conversation::rtc, effect::Outcome};
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes, Message,
     ids::{AppId, ConversationId},

@@ -5,7 +5,8 @@
 use std::ops::{Range, RangeInclusive};
 
 use stentor_api::{Cluster, card};
-use stentor_engine::{command, conversation::extras, effect::Outcome, limits};
+use stentor_engine::{command, conversation::extras, effect::Outcome};
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes,
     ids::{ConversationId, ShardId},

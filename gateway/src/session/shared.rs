@@ -4,12 +4,8 @@
 
 use std::collections::HashMap;
 
-use stentor_engine::{
-    apply::LEVEL,
-    limits::{SESSION_NONCE_BYTES, SESSION_SENDS_IN_FLIGHT},
-    rules::Rules,
-    session::server::Greeting,
-};
+use stentor_engine::{apply::LEVEL, rules::Rules};
+use stentor_flow::limits::{SESSION_NONCE_BYTES, SESSION_SENDS_IN_FLIGHT};
 use stentor_proto::{
     Bytes,
     ids::SessionNo,
@@ -17,6 +13,7 @@ use stentor_proto::{
     reason::Reason,
     v1::Refusal,
 };
+use stentor_session::server::Greeting;
 use stentor_transport::token::Caller;
 
 use super::{Session, greeting, sends::Head};

@@ -1,14 +1,12 @@
 //! Applies `Policy.devices_per_kind` to a session: names the device's limit when the session opens, and ends the
 //! session when a newer device has displaced it.
 
-use stentor_engine::{
-    session::listing::{Ask, Listed},
-    user::sign_in,
-};
+use stentor_engine::user::sign_in;
 use stentor_proto::{
     internal::{Lookup, SignIn, gateway_frame::Frame, lookup, lookup_done::Result::Conversations},
     v1::{ListRequest, Refusal},
 };
+use stentor_session::listing::{Ask, Listed};
 use stentor_transport::token::Caller;
 
 use super::Session;

@@ -2,12 +2,9 @@
 //! allowed to write and each receiver to read; when in doubt, or when a queue is full, the signal is dropped.
 
 use stentor_api::Cluster;
-use stentor_engine::{
-    limits,
-    rate::Cost,
-    rights,
-    session::signals::{self, Admission, Need, Right},
-};
+use stentor_control::rate_limit::Cost;
+use stentor_engine::rights;
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes,
     ids::ConversationId,
@@ -15,6 +12,7 @@ use stentor_proto::{
     reason::Reason,
     v1::{self, Refusal, Role},
 };
+use stentor_session::signals::{self, Admission, Need, Right};
 
 use super::{Session, unexpected};
 use crate::{

@@ -4,13 +4,16 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use hashbrown::HashMap;
-use stentor_engine::{delivery::Delivery, limits, meta::rates::Meter, rate::Cost, session::listing::Listing};
+use stentor_control::rate_limit::Cost;
+use stentor_engine::meta::rates::Meter;
+use stentor_flow::limits;
 use stentor_proto::{
     ids::{ConversationId, Seq, ShardId},
     internal,
     reason::Reason,
     v1::{self, ConversationState, Refusal},
 };
+use stentor_session::{delivery::Delivery, listing::Listing};
 
 use super::Session;
 use crate::fanout::{Place, Topic, grow};

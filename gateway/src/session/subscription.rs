@@ -6,13 +6,14 @@ use std::{collections::VecDeque, sync::Arc};
 use bytes::{BufMut, Bytes, BytesMut};
 use futures_util::{Stream, stream};
 use stentor_api::named;
-use stentor_engine::{limits, session::client::credit_cost, session::server::Server};
+use stentor_flow::limits;
 use stentor_proto::{
     frame::{ClientFrame, ServerFrame, split},
     ids::{DeviceId, SessionNo},
     reason::Reason,
     v1::{self, Refusal, SubscribeRequest, SubscribeResponse},
 };
+use stentor_session::{client::credit_cost, server::Server};
 use stentor_transport::{quic::piped, token::Caller};
 use tokio::sync::mpsc;
 

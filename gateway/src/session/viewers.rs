@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering::Relaxed;
 
-use stentor_engine::rate::Cost;
+use stentor_control::rate_limit::Cost;
 use stentor_proto::{
     Bytes, Message,
     frame::PREFIX_BYTES,

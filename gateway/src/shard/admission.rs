@@ -1,10 +1,8 @@
 //! Admits proposals and queries to a shard's queues, and drops those whose caller has gone before they are sent.
 
 use stentor_api::overload::Permit;
-use stentor_engine::{
-    overload::{Owner, Shed},
-    slots,
-};
+use stentor_control::overload::{Owner, Shed};
+use stentor_engine::slots;
 use stentor_proto::{Bytes, internal::gateway_frame::Frame, reason::Reason};
 
 use super::{Around, Query, Shard, Ticket};

@@ -3,12 +3,8 @@
 
 use std::sync::{Arc, atomic::Ordering::Relaxed};
 
-use stentor_engine::{
-    access::screen::header,
-    limits,
-    live::{pending::Pending, viewers::Reporter},
-    slots,
-};
+use stentor_engine::{access::screen::header, slots};
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes, Message,
     frame::ServerFrame,
@@ -19,6 +15,7 @@ use stentor_proto::{
     reason::Reason,
     v1::{self, Refusal},
 };
+use stentor_session::live::{pending::Pending, viewers::Reporter};
 
 use super::{Around, Shard, Ticket};
 use crate::{

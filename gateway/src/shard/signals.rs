@@ -1,7 +1,7 @@
 //! Passes signals to the sessions at this gateway, and through the shard's leader to other gateways. The address of a signal is
 //! enforced here, by the token of each session.
 
-use stentor_engine::{fair::Quota, limits};
+use stentor_flow::{fair::Quota, limits};
 use stentor_proto::{
     Message,
     frame::ServerFrame,

@@ -1,7 +1,7 @@
 //! The watched topics of one shard: registers interest with its leader, and passes live events and receipts on to the
 //! watching sessions.
 
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_proto::{
     ids::{AppId, BrokerId, ConversationId, Seq, ShardId},
     internal::{self, GatewayFrame, gateway_frame::Frame, interest_state},

@@ -1,6 +1,6 @@
 //! Tests the signals that calls need: addressed ones, first bursts, and reported refusals.
 
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes,
     frame::{ClientFrame, ServerFrame},

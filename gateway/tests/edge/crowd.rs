@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use stentor_engine::limits::SESSION_SUBSCRIPTIONS;
+use stentor_flow::limits::SESSION_SUBSCRIPTIONS;
 use stentor_proto::{frame::ServerFrame, v1};
 
 use super::support::{Cluster, Device};

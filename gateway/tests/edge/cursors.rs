@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_proto::internal::command::Op;
 
 use super::support::{Cluster, moved, until};

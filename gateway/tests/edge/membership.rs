@@ -1,7 +1,7 @@
 //! Tests a device that follows all its user's conversations: an addition starts a stream, and a removal ends it after
 //! the removal event.
 
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_proto::{
     frame::ServerFrame,
     record,

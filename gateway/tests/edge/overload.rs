@@ -1,6 +1,6 @@
 //! Tests the gateway's queues while a leader is slow: fair shares, the retry budget, and callers that have gone.
 
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_proto::v1::{self, request::Call};
 
 use super::support::{Cluster, Device, send, until};

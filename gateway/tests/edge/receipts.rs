@@ -55,7 +55,7 @@ async fn a_conversation_hears_of_everybody_together() {
     }
     let all = names.iter().map(|name| (name.clone(), (30, 15))).collect::<BTreeMap<_, _>>();
     until("everybody's newest positions", async || newest(&cluster.world, "c") == all).await;
-    let pauses = began.elapsed().as_millis() as u64 / stentor_engine::limits::RECEIPT_PAUSE_MS.0;
+    let pauses = began.elapsed().as_millis() as u64 / stentor_flow::limits::RECEIPT_PAUSE_MS.0;
     let commands = told(&cluster.world).len() as u64;
     assert!(commands <= pauses + 1, "{commands} commands in the time of {pauses} pauses");
 }

@@ -1,6 +1,6 @@
 //! Tests requests on a device's connection: each is routed to its shard and answered with its id.
 
-use stentor_engine::{access::screen::stretch, session::client::credit_cost};
+use stentor_engine::access::screen::stretch;
 use stentor_proto::{
     Message,
     ids::Seq,
@@ -8,6 +8,7 @@ use stentor_proto::{
     reason::Reason,
     v1::{self, ConversationKind, request::Call, response::Result as Answer},
 };
+use stentor_session::client::credit_cost;
 
 use super::support::{Cluster, Device, until};
 

@@ -63,7 +63,7 @@ async fn a_signal_reaches_those_who_follow_the_conversation() {
     let mut zoe = cluster.device("zoe", "phone").await;
     signal(&mut zoe, "c", "4").await;
     dropped(&cluster, 2).await;
-    let body = vec![0; stentor_engine::limits::SIGNAL_BYTES + 1].into();
+    let body = vec![0; stentor_flow::limits::SIGNAL_BYTES + 1].into();
     ann.send(v1::Signal { conversation: "c".into(), body, ..Default::default() }).await;
     dropped(&cluster, 3).await;
 

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_proto::{frame::ServerFrame, reason::Reason, v1};
 
 use super::support::{Cluster, until};

@@ -16,7 +16,7 @@ pub(crate) use broker::World;
 pub(crate) use device::Device;
 use device::hello;
 pub(crate) use serving::Broker;
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_gateway::{
     Gateway,
     config::{BrokerAddress, GatewayConfig, GatewayLimits},

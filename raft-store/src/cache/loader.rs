@@ -3,7 +3,8 @@
 
 use std::{io, sync::Arc};
 
-use stentor_engine::{key::RowKey, limits, rows::Row};
+use stentor_engine::{key::RowKey, rows::Row};
+use stentor_flow::limits;
 use tokio::sync::mpsc::{self, Receiver, Sender, UnboundedReceiver, UnboundedSender, error::TrySendError};
 
 use crate::{

@@ -8,7 +8,7 @@
 
 use std::{io, path::Path};
 
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_proto::ids::{BrokerId, Incarnation};
 
 use crate::{disk::Disk, store::Identity};

@@ -8,7 +8,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_proto::ids::Incarnation;
 use tokio::{
     sync::{mpsc, watch},

@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use stentor_engine::limits;
+use stentor_flow::limits;
 
 use crate::types::{RaftLogEntry, RaftLogId};
 

@@ -25,9 +25,9 @@ use std::{
 
 use bytes::Bytes;
 use openraft::storage::IOFlushed;
-use stentor_engine::limits;
 #[cfg(feature = "planted")]
 use stentor_engine::planted::{Bug, is_planted};
+use stentor_flow::limits;
 use stentor_proto::{Message, ids::ShardId};
 use tokio::{
     sync::{Semaphore, mpsc, oneshot, watch},

@@ -22,9 +22,9 @@ use std::{
 use stentor_engine::{
     apply,
     key::{Entity, Kind, Parts as KeyParts, RowKey, prefix_end},
-    limits,
     rows::Row,
 };
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes,
     ids::{Seq, StampMs},

@@ -8,10 +8,10 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use stentor_control::scrub::Policy;
 use stentor_engine::{
     key::{Kind, Parts, RowKey, SHARD_AREA},
     rows::Row,
-    scrub::Policy,
 };
 use stentor_proto::{ids::ShardId, internal::ScrubRow};
 use tokio::time::Instant;

@@ -1,5 +1,5 @@
 //! Removes erased data from the files, in batches: purges the log past it, then compacts the tables that hold old versions.
-//! `stentor_engine::scrub` decides when a batch starts and how fast it runs.
+//! `stentor_control::scrub` decides when a batch starts and how fast it runs.
 
 mod backlog;
 mod pass;
@@ -14,7 +14,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use stentor_engine::scrub::Policy;
+use stentor_control::scrub::Policy;
 use stentor_proto::{ids::ShardId, internal};
 use tokio::time::Instant;
 

@@ -9,7 +9,7 @@ use std::{
 };
 
 use rustix::fs::{FallocateFlags, fallocate};
-use stentor_engine::space::RESERVE_STEP_BYTES;
+use stentor_control::space::RESERVE_STEP_BYTES;
 
 /// The files `reserve/0` to `reserve/<files - 1>`, one step each.
 pub(super) struct Reserve {

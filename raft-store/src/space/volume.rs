@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use stentor_engine::space::{Budget, Measured};
+use stentor_control::space::{Budget, Measured};
 
 use super::{TIGHT_START_BYTES, reserve::Reserve, space};
 use crate::{db::Db, disk::Disk};

@@ -27,7 +27,7 @@ pub struct StoreConfig {
     /// Bytes of log entries per shard that stay in memory for replication and apply.
     pub tail_bytes: usize,
     /// Bytes of log that a replica keeps below its checkpoint for slower ones; less where there are many shards
-    /// ([`stentor_engine::limits::KEPT_LOG_BYTES`]).
+    /// ([`stentor_flow::limits::KEPT_LOG_BYTES`]).
     pub keep_log_bytes: u64,
     /// The most log that is kept for replicas that are absent or catching up, in bytes over all shards.
     pub catch_up_log_bytes: Option<u64>,

@@ -19,7 +19,8 @@ use std::{
 
 use futures_util::future::join_all;
 use parking_lot::Mutex;
-use stentor_engine::{effect::Applied, key::META_AREA, limits};
+use stentor_engine::{effect::Applied, key::META_AREA};
+use stentor_flow::limits;
 use stentor_proto::ids::{BrokerId, Incarnation, ShardId};
 use tokio::{
     sync::{oneshot, watch},

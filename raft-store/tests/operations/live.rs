@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use stentor_engine::{
     access::{View, screen::Live, sight::Sight},
     conversation::public,
-    delivery::run_of_records,
     effect::Outcome,
     key::Entity,
     rows::Row,
@@ -15,6 +14,7 @@ use stentor_proto::{
     internal::{ChangeParticipant, SetPermissions, change_participant::Change, command::Op},
     v1::Permissions,
 };
+use stentor_session::delivery::run_of_records;
 
 use super::{
     erasure::{no_copy_is_left, replicas_agree, streams_say_what_to_drop},

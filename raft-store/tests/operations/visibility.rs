@@ -14,7 +14,6 @@ use stentor_engine::{
     },
     command,
     conversation::public,
-    delivery::run_of_records,
     key::Entity,
     planted::{Bug, plant},
     rows::Row,
@@ -26,6 +25,7 @@ use stentor_proto::{
     record::Event,
     v1::{AccessChange, Erasure, EventKind, Item, Relation, Restriction, Role, item},
 };
+use stentor_session::delivery::run_of_records;
 
 use super::{
     naive::bytes,

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use openraft::{Instant as _, alias::SerdeInstantOf, async_runtime::WatchReceiver};
-use stentor_engine::membership::caught_up;
+use stentor_control::membership::caught_up;
 use stentor_proto::ids::ReplicaId;
 use stentor_raft_store::types::TypeConfig;
 

@@ -9,7 +9,7 @@ use std::{
 use futures_util::{FutureExt, StreamExt, stream};
 use hashbrown::HashMap;
 use openraft::{Instant as _, ServerState, async_runtime::WatchReceiver, metrics::RaftMetrics};
-use stentor_engine::{
+use stentor_control::{
     membership::caught_up,
     parking::{Confirmed, Park, Told},
 };

@@ -1,5 +1,5 @@
 //! Watches this broker's disk and the progress of the shards that it leads, and transfers the leaderships that
-//! `stentor_engine::health::step_down` gives up. Time is counted in heartbeats, so a pause of the process is no stall.
+//! `stentor_control::health::step_down` gives up. Time is counted in heartbeats, so a pause of the process is no stall.
 
 use std::{
     cell::LazyCell,
@@ -8,7 +8,7 @@ use std::{
 };
 
 use openraft::async_runtime::WatchReceiver;
-use stentor_engine::health::{
+use stentor_control::health::{
     NEWS,
     faults::STALLED_DISK_MS,
     step_down::{self, Cause},

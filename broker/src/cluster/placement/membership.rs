@@ -1,4 +1,4 @@
-//! Changes the Raft members of the shards led here to match the placement. `stentor_engine::membership` derives each
+//! Changes the Raft members of the shards led here to match the placement. `stentor_control::membership` derives each
 //! step from committed state, so any leader can continue.
 
 use std::{
@@ -8,7 +8,7 @@ use std::{
 };
 
 use openraft::{ChangeMembers, EmptyNode, Instant as _, Precondition, async_runtime::WatchReceiver};
-use stentor_engine::membership::{Members, Step, caught_up, next_step, next_step_with_standby};
+use stentor_control::membership::{Members, Step, caught_up, next_step, next_step_with_standby};
 use stentor_proto::ids::{ReplicaId, ShardId};
 use stentor_raft_store::types::{RaftLogId, RaftMembership};
 use tokio::task::JoinSet;

@@ -1,4 +1,4 @@
-//! Executes the moves of `stentor_engine::planner` on the meta shard's leader, a few shards at a time. A shard moves
+//! Executes the moves of `stentor_control::planner` on the meta shard's leader, a few shards at a time. A shard moves
 //! again only after its members match the last placement, unless they wait for a lost or leaving broker.
 
 use std::{
@@ -9,11 +9,11 @@ use std::{
 
 use futures_util::future::join_all;
 use openraft::async_runtime::WatchReceiver;
-use stentor_engine::{
-    command,
+use stentor_control::{
     planner::{self, Broker, Duty},
     usage::Usage,
 };
+use stentor_engine::command;
 use stentor_proto::{
     ids::{BrokerId, META_SHARD, ReplicaId, ShardId},
     internal::{

@@ -7,13 +7,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-use stentor_engine::{
-    apply::LEVEL,
-    command, limits, placement,
+use stentor_control::{
     planner::{self, Broker, Duty},
-    rules,
     usage::Usage,
 };
+use stentor_engine::{apply::LEVEL, command, placement, rules};
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes, Message,
     ids::{BrokerId, META_SHARD, ReplicaId, ShardId},

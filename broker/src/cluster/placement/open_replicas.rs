@@ -6,7 +6,8 @@ use std::{collections::BTreeMap, ops::Range, sync::Arc};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use openraft::{RaftLogReader, storage::RaftLogStorage};
 use stentor_api::overload::Gate;
-use stentor_engine::{command, overload::Policy};
+use stentor_control::overload::Policy;
+use stentor_engine::command;
 use stentor_proto::{
     ids::{META_SHARD, ReplicaId, ShardId},
     internal::ShardPlacement,

@@ -1,10 +1,10 @@
 //! The changes of the placement that an operator asks for, and their previews. They run on the meta shard's leader.
 
-use stentor_engine::{
-    command,
+use stentor_control::{
     planner::{self, Broker},
     usage::Usage,
 };
+use stentor_engine::command;
 use stentor_proto::{
     ids::{BrokerId, META_SHARD, ReplicaId, ShardId},
     internal::{BrokerState, ShardPlacement},

@@ -6,7 +6,8 @@ use std::{
     time::Duration,
 };
 
-use stentor_engine::{command, health::step_down, planner, regions};
+use stentor_control::{health::step_down, planner, regions};
+use stentor_engine::command;
 use stentor_proto::{
     ids::{BrokerId, ReplicaId},
     internal::{BrokerState, NodeReport, ShardPlacement},

@@ -2,7 +2,7 @@
 //! date. Such a shard survives the loss of fewer brokers.
 
 use openraft::{Instant as _, async_runtime::WatchReceiver};
-use stentor_engine::membership::caught_up;
+use stentor_control::membership::caught_up;
 use stentor_proto::{
     ids::{ReplicaId, ShardId},
     internal::{BrokerState, SpareRequest},

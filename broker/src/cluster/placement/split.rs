@@ -4,9 +4,9 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use openraft::async_runtime::WatchReceiver;
+use stentor_control::health::NEWS;
 use stentor_engine::{
     command,
-    health::NEWS,
     split::{self, Step},
 };
 use stentor_proto::ids::{META_SHARD, ShardId};

@@ -1,4 +1,4 @@
-//! Begins splits on the meta shard's leader: those that an operator asks for, and those of `stentor_engine::auto_split`.
+//! Begins splits on the meta shard's leader: those that an operator asks for, and those of `stentor_control::auto_split`.
 //! It only records the intention in the placement. The shard's own leader carries it out.
 
 use std::{
@@ -9,12 +9,11 @@ use std::{
 };
 
 use futures_util::future::join_all;
-use stentor_engine::{
+use stentor_control::{
     auto_split::{self, Cause, Planned, Planner, Reports, Settings},
-    command,
     health::NEWS,
-    split,
 };
+use stentor_engine::{command, split};
 use stentor_proto::{
     ids::{BrokerId, META_SHARD, ShardId},
     internal::{

@@ -10,7 +10,7 @@ use std::{
 };
 
 use openraft::async_runtime::WatchReceiver;
-use stentor_engine::regions::StandbyLag;
+use stentor_control::regions::StandbyLag;
 use stentor_proto::{
     ids::{BrokerId, META_SHARD, ReplicaId, ShardId},
     internal::{CaughtUp, peer_frame::Message},

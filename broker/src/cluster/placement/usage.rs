@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use stentor_engine::usage::Usage;
+use stentor_control::usage::Usage;
 use stentor_proto::{
     ids::{BrokerId, ShardId},
     internal::{DiskUsageRequest, DiskUsageResponse, ShardPlacement, peer_client::PeerClient},

@@ -22,7 +22,7 @@ use std::{
 };
 
 use futures_util::future::{join_all, try_join_all};
-use stentor_engine::rescue::{self, Broker, Plan, Rescued, Survey, Unconfirmed, lists};
+use stentor_control::rescue::{Broker, Plan, Rescued, Survey, Unconfirmed, lists};
 use stentor_proto::{
     ids::{BrokerId, META_SHARD, ReplicaId, ShardId},
     internal::{Fence, RescueOrder, SurveyRequest, SurveyResponse, Takeover, peer_client::PeerClient},

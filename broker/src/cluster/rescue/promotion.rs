@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use stentor_engine::rescue::{Plan, Survey};
+use stentor_control::rescue::{Plan, Survey};
 use stentor_proto::{reason::Reason, text::quoted, v1::Refusal};
 
 use crate::node::meta_view::MetaView;

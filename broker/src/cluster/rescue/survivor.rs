@@ -10,7 +10,8 @@ use std::{
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use openraft::{EntryPayload, raft::AppendEntriesRequest};
-use stentor_engine::{command, health::NEWS, split};
+use stentor_control::health::NEWS;
+use stentor_engine::{command, split};
 use stentor_proto::{
     bundle::Builder,
     ids::{META_SHARD, ShardId},

@@ -4,9 +4,10 @@ use stentor_engine::{
     access,
     conversation::{encryption::waiting, read_state::receive},
     key::{Entity, Kind},
-    limits, rights,
+    rights,
     rows::Row,
 };
+use stentor_flow::limits;
 use stentor_proto::{
     internal::{ParticipantRow, RequestSide},
     reason::Reason,

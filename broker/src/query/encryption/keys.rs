@@ -4,10 +4,10 @@ use stentor_engine::{
     access,
     conversation::encryption::is_encrypted,
     key::{Entity, Kind},
-    limits,
     rows::Row,
     user::keys::{self, archive, packages},
 };
+use stentor_flow::limits;
 use stentor_proto::{
     Message,
     ids::{ConversationId, UserId},

@@ -4,11 +4,11 @@ use stentor_engine::{
     access,
     conversation::{deletion::erase, encryption::waiting},
     key::Kind,
-    limits,
     rescue::floor,
     rows::Row,
     user,
 };
+use stentor_flow::limits;
 use stentor_proto::{
     Message,
     ids::{ConversationId, Seq, UserId},

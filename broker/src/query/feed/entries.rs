@@ -4,7 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use stentor_api::SEARCH_CONSUMER;
-use stentor_engine::{feed::Span, key::Entity, limits};
+use stentor_engine::{feed::Span, key::Entity};
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes, Message,
     feed::{event_id, notice_id},

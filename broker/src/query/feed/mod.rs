@@ -8,7 +8,7 @@ use std::ops::Range;
 
 use stentor_engine::{
     feed::{self, Keys, Span, split},
-    push,
+    integrations::push,
     rows::Row,
 };
 use stentor_proto::{
@@ -192,7 +192,9 @@ pub(crate) async fn moved(hosted: &HostedShard, (app, inbox): (&AppId, &str), af
     }
     let head = match inbox {
         "" => Feed::open(hosted, app.as_str()).await.ok()?.head,
-        _ if inbox == feed::wakeups::TOPIC.1 => hosted.effects.feeds.wakeups_head(hosted.leadership().term),
+        _ if inbox == stentor_control::feed::wakeups::TOPIC.1 => {
+            hosted.effects.feeds.wakeups_head(hosted.leadership().term)
+        }
         bot => super::bot_inbox::last(hosted, app, bot).await?,
     };
     (head != after).then(|| FeedMoved {

@@ -1,12 +1,13 @@
 //! The queries with which a worker finds the apps whose consumers have work in a shard.
 
+use stentor_control::feed::wakeups::MAX_STATES;
 use stentor_engine::{
     bot::inbox,
-    feed::{self, Keys, wakeups::MAX_STATES},
+    feed::{self, Keys},
     key::Entity,
-    limits,
     rows::Row,
 };
+use stentor_flow::limits;
 use stentor_proto::{
     Message,
     ids::{AppId, UserId},

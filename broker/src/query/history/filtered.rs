@@ -3,11 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use stentor_engine::{
-    access::screen::header,
-    folding::{Class, class},
-    limits,
-};
+use stentor_engine::access::screen::header;
+use stentor_flow::limits;
 use stentor_proto::{
     Message,
     ids::Seq,
@@ -15,6 +12,7 @@ use stentor_proto::{
     reason::Reason,
     v1::{Hidden, HiddenReason, HistoryRequest, HistoryResponse, Item, Related, item},
 };
+use stentor_session::folding::{Class, class};
 
 use crate::{
     query::{

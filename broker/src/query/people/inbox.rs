@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use stentor_engine::{
     access::{View, is_unread, screen::header},
     key::{Entity, Kind, RowKey},
-    limits,
     rows::Row,
     user::{self, set_view},
 };
+use stentor_flow::limits;
 use stentor_proto::{
     ids::{ConversationId, Seq},
     inbox_queries::Activity,

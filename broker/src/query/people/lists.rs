@@ -6,11 +6,11 @@ use std::collections::VecDeque;
 
 use stentor_engine::{
     key::{Entity, Kind},
-    limits,
     rescue::floor,
     rows::Row,
     user::{self, set_view},
 };
+use stentor_flow::limits;
 use stentor_proto::{
     Message,
     ids::{ConversationId, DeviceId, UserId},

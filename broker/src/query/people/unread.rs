@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use stentor_engine::{
     access::{Segment, View, is_unread, screen::header},
     key::Entity,
-    limits,
     rows::Row,
 };
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes,
     ids::Seq,

@@ -8,9 +8,9 @@ use stentor_engine::{
     access, command,
     conversation::deletion::forget::{self, AT_ONCE, KINDS},
     key::{Entity, Kind, RowKey},
-    limits,
     rows::Row,
 };
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes,
     ids::{AppId, ConversationId, Seq, UserId, key_crc},

@@ -1,6 +1,7 @@
 //! Lists the users that the admin's own app has in one shard, with their profiles.
 
-use stentor_engine::{key::Entity, limits, rows::Row, user};
+use stentor_engine::{key::Entity, rows::Row, user};
+use stentor_flow::limits;
 use stentor_proto::{
     Message,
     ids::UserId,

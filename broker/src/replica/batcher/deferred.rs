@@ -3,7 +3,9 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
-use stentor_engine::{defer, key::Entity, limits};
+use stentor_control::defer;
+use stentor_engine::key::Entity;
+use stentor_flow::limits;
 use stentor_proto::internal::{Command, command::Op};
 use stentor_raft_store::ShardReader;
 use tokio::{

@@ -1,11 +1,7 @@
 //! Reads and changes the settings of automatic splits. Both run on the leader of the meta shard.
 
-use stentor_engine::{
-    auto_split::{Settings, check_change},
-    command::put_auto_split,
-    meta::cluster_key,
-    rows::Row,
-};
+use stentor_control::auto_split::{Settings, check_change};
+use stentor_engine::{command::put_auto_split, meta::cluster_key, rows::Row};
 use stentor_proto::{
     reason::Reason,
     v1::{AutoSplit, Refusal, SetAutoSplitRequest},

@@ -14,8 +14,8 @@ use stentor_engine::{
     effect::Outcome,
     key::Class,
     ledger::{Ledger, upkeep},
-    limits,
 };
+use stentor_flow::limits;
 use stentor_proto::{
     ids::{AppId, ConversationId, META_SHARD, ShardId, UserId},
     internal::{self, Command, RestoredRow},

@@ -2,10 +2,8 @@
 
 use futures_util::{StreamExt, TryStreamExt, future::join_all, stream};
 use stentor_api::{Cluster, Handlers};
-use stentor_engine::{
-    gossip::device_hash,
-    slots::{self, ListCursor, Slots},
-};
+use stentor_engine::slots::{self, ListCursor, Slots};
+use stentor_gossip::protocol::device_hash;
 use stentor_proto::method::admin;
 use stentor_proto::{
     ids::{BrokerId, ConversationId, ShardId, Slot, UserId},

@@ -4,10 +4,8 @@
 use std::time::Duration;
 
 use stentor_api::Cluster;
-use stentor_engine::{
-    limits,
-    slots::{self, is_wrong_shard},
-};
+use stentor_engine::slots::{self, is_wrong_shard};
+use stentor_flow::limits;
 use stentor_proto::{
     Message,
     ids::{ShardId, Slot},

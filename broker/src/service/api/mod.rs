@@ -28,8 +28,10 @@ mod token_rules;
 
 use std::{ops::RangeInclusive, sync::Arc};
 
-use stentor_api::{Cluster, Handlers, MetaChange, MetaChanged, Services, Subscription, until_disowned};
-use stentor_engine::{consumer_groups, effect::Outcome, placement::SlotMap};
+use stentor_api::{
+    Cluster, Handlers, MetaChange, MetaChanged, Services, Subscription, decisions::consumer_groups, until_disowned,
+};
+use stentor_engine::{effect::Outcome, placement::SlotMap};
 use stentor_gossip::Gossip;
 use stentor_proto::{
     Bytes,

@@ -1,6 +1,6 @@
 //! Admin methods for the placement: planned moves, and draining or removing brokers.
 
-use stentor_engine::planner;
+use stentor_control::planner;
 use stentor_proto::{
     ids::{ReplicaId, ShardId},
     internal::BrokerState,

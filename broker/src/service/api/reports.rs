@@ -6,10 +6,8 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::future::join_all;
-use stentor_engine::{
-    ledger::{Ledger, reports},
-    limits,
-};
+use stentor_engine::ledger::{Ledger, reports};
+use stentor_flow::limits;
 use stentor_proto::{
     internal::{FoundReports, ReportQuery, ReportRow, review_report::Step},
     ledger_queries::Reports,

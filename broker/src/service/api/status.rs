@@ -7,7 +7,7 @@ use std::{
 
 use futures_util::{StreamExt, future::select_ok, stream};
 use openraft::async_runtime::WatchReceiver;
-use stentor_engine::health::{cut_off::is_cut_off, faults};
+use stentor_control::health::{cut_off::is_cut_off, faults};
 use stentor_proto::method::admin;
 use stentor_proto::{
     ids::{BrokerId, ReplicaId, ShardId},

@@ -1,6 +1,6 @@
 //! Checks this machine's clock against the brokers'. It names backups, which decides their order, and gives chunks their age.
 
-use stentor_engine::cluster_time::{Clocks, MAX_SKEW_MS};
+use stentor_control::cluster_time::{Clocks, MAX_SKEW_MS};
 use stentor_proto::v1::StatusResponse;
 
 /// The time for a backup or a restore.

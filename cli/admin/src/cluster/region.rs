@@ -8,7 +8,7 @@ use std::{
 use clap::Subcommand;
 use serde::Serialize;
 use stentor_cli_core::{api::Api, args::ContextArgs, failure::Failure, output::Output};
-use stentor_engine::health::in_short;
+use stentor_control::health::in_short;
 use stentor_proto::{
     ids::ShardId,
     method::admin,

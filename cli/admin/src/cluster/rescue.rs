@@ -9,7 +9,7 @@ use std::{
 use clap::Args;
 use serde_json::json;
 use stentor_cli_core::{api::Api, args::ContextArgs, failure::Failure, output::Output, timestamp};
-use stentor_engine::health::in_short;
+use stentor_control::health::in_short;
 use stentor_proto::{
     method::admin,
     v1::{RescueRequest, RescueResponse, RescuedShard},

@@ -6,6 +6,7 @@ use std::{
     sync::Arc,
 };
 
+use stentor_content::fields;
 use stentor_engine::{
     apply::LEVEL,
     command,
@@ -16,7 +17,6 @@ use stentor_engine::{
         guard::Recount,
         relate::{self, poll},
     },
-    fields,
     key::Kind,
     rows::Row,
     rules::Rules,

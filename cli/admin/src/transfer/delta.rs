@@ -5,7 +5,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use stentor_engine::fields::SOURCE_ID;
+use stentor_content::fields::SOURCE_ID;
 use stentor_proto::{
     Message,
     v1::{AccessChange, Details, EventHeader, EventKind, Relation, Restriction},

@@ -8,7 +8,8 @@ use std::{
 
 use stentor_cli_core::{api::Api, failure::Failure, output::Output};
 use stentor_client::files::{File, FileKind};
-use stentor_engine::{conversation::files::is_id, picture::needs_thumbnail};
+use stentor_content::picture::needs_thumbnail;
+use stentor_engine::conversation::files::is_id;
 use tempfile::TempDir;
 
 use super::{

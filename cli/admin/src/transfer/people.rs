@@ -8,7 +8,7 @@ use std::{
 
 use futures_util::future::join_all;
 use stentor_cli_core::{api::Api, failure::Failure};
-use stentor_engine::fields::SOURCE_ID;
+use stentor_content::fields::SOURCE_ID;
 use stentor_proto::{
     Bytes,
     ids::{AppId, DIRECT_PREFIX, UserId},

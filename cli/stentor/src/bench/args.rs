@@ -14,7 +14,7 @@ use stentor_bench::{
     },
 };
 use stentor_cli_core::args::duration;
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_transport::Address;
 
 /// What to measure.

@@ -6,7 +6,7 @@ use std::{
 };
 
 use stentor_cli_core::{api::Api, args::ContextArgs, context, failure::Failure, unix_time};
-use stentor_engine::health::in_short;
+use stentor_control::health::in_short;
 use stentor_proto::{
     ids::{META_SHARD, ShardId},
     method::admin,

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use stentor_engine::health::{Health, News};
+use stentor_control::health::{Health, News};
 use stentor_raft_store::{space, takes_direct_io};
 
 use super::finding::{Finding, State};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use stentor_cli_admin::cluster::region;
-use stentor_engine::health::in_short;
+use stentor_control::health::in_short;
 use stentor_proto::{
     ids::ShardId,
     v1::{NodeStatus, ShardStatus, StatusResponse},

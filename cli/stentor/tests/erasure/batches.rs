@@ -1,7 +1,7 @@
 //! A store that is not small keeps deleted content for a batch, and its log for an absent broker.
 
 use serde_json::json;
-use stentor_engine::scrub::SMALL_STORE_BYTES;
+use stentor_control::scrub::SMALL_STORE_BYTES;
 
 use super::{BROKERS, GONE, Inspect, files_with};
 use crate::support::{eventually, processes::Processes};

@@ -4,12 +4,12 @@
 use std::{collections::BTreeMap, net::SocketAddr};
 
 use stentor_client::ClientTls;
-use stentor_engine::{delivery::run_of_items, session::client::credit_cost};
 use stentor_proto::{
     Bytes,
     frame::{ClientFrame, ServerFrame},
     v1,
 };
+use stentor_session::{client::credit_cost, delivery::run_of_items};
 use stentor_transport::{
     quic::{self, FrameReader, FrameWriter, QuicConnection},
     websocket,

@@ -4,7 +4,7 @@
 //! An edit counts only from the message's sender, and an edit of a poll voids its earlier votes.
 
 use prost::Message;
-use stentor_engine::{entities, fields};
+use stentor_content::{entities, fields};
 use stentor_proto::{
     ids::Seq,
     method::messages,

@@ -1,4 +1,4 @@
-// Removes the location from a picture's metadata, in place. `crates/engine/src/picture.rs` does the same and explains the method.
+// Removes the location from a picture's metadata, in place. `crates/engine/content/src/picture.rs` does the same and explains the method.
 // Both run `clients/location-cases.json`.
 // biome-ignore-all lint/suspicious/noControlCharactersInRegex: the signatures of binary formats
 

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use stentor_engine::{meta::rates::Meter, rate::Cost};
+use stentor_control::rate_limit::Cost;
+use stentor_engine::meta::rates::Meter;
 use stentor_proto::{
     method::{Method, bots, feed, gateways},
     reason::Reason,

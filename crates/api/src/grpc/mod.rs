@@ -15,7 +15,8 @@ use std::{
 };
 
 use futures_util::{Stream, StreamExt, future::BoxFuture, stream};
-use stentor_engine::{meta::rates::Meter, rate::Cost};
+use stentor_control::rate_limit::Cost;
+use stentor_engine::meta::rates::Meter;
 use stentor_proto::{
     Bytes,
     method::{
@@ -145,7 +146,7 @@ async fn unary(
 
 /// Refuses a stream that a bot's scopes do not allow.
 fn check_scope(caller: &Caller, path: &str) -> Result<(), Status> {
-    let admitted = caller.bot.as_deref().map_or(Ok(()), |bot| stentor_engine::bot::methods::admit(bot, path));
+    let admitted = caller.bot.as_deref().map_or(Ok(()), |bot| crate::decisions::bot::methods::admit(bot, path));
     admitted.map_err(|refusal| from_refusal(&refusal))
 }
 

@@ -3,10 +3,8 @@
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
-use stentor_engine::{
-    meta::rates::Meter,
-    rate::{Class, Cost, Limited, Payer},
-};
+use stentor_control::rate_limit::{Class, Cost, Limited, Payer};
+use stentor_engine::meta::rates::Meter;
 use stentor_proto::{
     Message,
     ids::{AppId, UserId},

@@ -1,12 +1,14 @@
 //! `Messages/SendStream`: batches the sends that have arrived and proposes them as runs.
 //!
 //! Sends of one conversation keep their order: a run is proposed only after the previous one has its response. Unnumbered
-//! sends in a row are pipelined instead (`handlers/pipeline.rs`).
+//! sends in a row are pipelined instead (`handlers/messages/pipeline.rs`).
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{FutureExt, StreamExt, stream};
-use stentor_engine::{effect::Outcome, fields, limits};
+use stentor_content::fields;
+use stentor_engine::effect::Outcome;
+use stentor_flow::limits;
 use stentor_proto::{
     Message,
     reason::Reason,

@@ -10,7 +10,8 @@ pub(super) mod public;
 pub(super) mod subscribers;
 
 use futures_util::{StreamExt, future::join, stream};
-use stentor_engine::{access::inbox::is_hidden, command, effect::Outcome, limits};
+use stentor_engine::{access::inbox::is_hidden, command, effect::Outcome};
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes,
     ids::{ConversationId, UserId},

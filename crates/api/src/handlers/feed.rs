@@ -3,7 +3,8 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
-use stentor_engine::{command, feed::wakeups, slots};
+use stentor_control::feed::wakeups;
+use stentor_engine::{command, slots};
 use stentor_proto::{
     Bytes, Message, feed,
     ids::{AppId, META_SHARD, ShardId},

@@ -9,7 +9,6 @@ pub(crate) mod token;
 use std::{collections::BTreeMap, time::Duration};
 
 use futures_util::{StreamExt, stream};
-use stentor_engine::consumer_groups::{self, KIND, check_name, consumer};
 use stentor_proto::{
     ids::{AppId, ClientId, ShardId},
     internal::{ChangeGroup, ConsumerGroup, FeedConsumer, FeedProgress, FeedRead, GroupChange},
@@ -24,6 +23,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 pub(crate) use self::ack::Acks;
 use super::{Handlers, fresh_id};
+use crate::decisions::consumer_groups::{self, KIND, check_name, consumer};
 
 /// Requests to shards that one call has in flight.
 const SHARDS_AT_ONCE: usize = 32;

@@ -4,7 +4,8 @@
 use std::{cmp::Reverse, collections::BTreeMap};
 
 use futures_util::{StreamExt, TryStreamExt, future::try_join, stream};
-use stentor_engine::{access::inbox::is_hidden, limits, slots};
+use stentor_engine::{access::inbox::is_hidden, slots};
+use stentor_flow::limits;
 use stentor_proto::{
     Message,
     ids::ShardId,

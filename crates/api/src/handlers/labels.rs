@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use stentor_engine::bot::buttons::MENU;
+use stentor_content::buttons::MENU;
 use stentor_proto::{
     ids::UserId,
     v1::{Details, Profile, Refusal},

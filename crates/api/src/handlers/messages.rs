@@ -6,7 +6,8 @@ pub(super) mod pipeline;
 pub(super) mod relations;
 pub(super) mod schedule;
 
-use stentor_engine::{command, conversation::extras, effect::Outcome, limits, session::signals};
+use stentor_engine::{command, conversation::extras, effect::Outcome};
+use stentor_flow::limits;
 use stentor_proto::{
     ids::{AppId, ConversationId},
     internal::{Audience, ClientKey, Heads, Predecessor, Read, ReadThread, RunItem, SendRun},
@@ -18,6 +19,7 @@ use stentor_proto::{
         TextEntity,
     },
 };
+use stentor_session::signals;
 use stentor_transport::token::Claims;
 use tokio::time::Instant;
 

@@ -26,7 +26,8 @@ pub use users::{profile_watch::ProfileWatch, watch::PresenceChanges};
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use stentor_engine::{command, effect::Outcome, limits, slots};
+use stentor_engine::{command, effect::Outcome, slots};
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes,
     ids::{AppId, ConversationId, ShardId, UserId},

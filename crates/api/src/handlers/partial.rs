@@ -5,7 +5,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_proto::{
     ids::{AppId, ShardId},
     reason::Reason,

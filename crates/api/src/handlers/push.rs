@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use futures_util::future::join;
 use stentor_engine::{
-    push::{CONSUMER, is_active, providers::is_configured, texts::normalize_language},
+    integrations::push::{CONSUMER, is_active, providers::is_configured},
     user::push::{self as rows, is_same_target},
 };
 use stentor_proto::{
@@ -30,7 +30,7 @@ use tokio::time::timeout;
 use twox_hash::XxHash3_64;
 
 use super::{Handlers, conversation_id, users::on_behalf};
-use crate::{MetaChange, quiet::check_time_zone, vapid_public_key};
+use crate::{MetaChange, decisions::push::texts::normalize_language, quiet::check_time_zone, vapid_public_key};
 
 /// How long a revocation waits for the user's shard, which has the push tokens, keys and passwords.
 const REVOKE_TIMEOUT: Duration = Duration::from_secs(3);

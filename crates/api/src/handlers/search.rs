@@ -4,7 +4,8 @@
 use std::collections::BTreeMap;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use stentor_engine::{limits, slots};
+use stentor_engine::slots;
+use stentor_flow::limits;
 use stentor_proto::{
     Message,
     ids::{AppId, ShardId},

@@ -16,7 +16,8 @@ pub(super) mod watch;
 
 use std::collections::BTreeMap;
 
-use stentor_engine::{command, effect::Outcome, limits};
+use stentor_engine::{command, effect::Outcome};
+use stentor_flow::limits;
 use stentor_proto::{
     ids::{AppId, ConversationId, DeviceId, Seq, SessionNo, UserId},
     internal::{Command, UserConversationState},

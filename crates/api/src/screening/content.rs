@@ -3,7 +3,8 @@
 use std::{collections::BTreeMap, ops::Range};
 
 use serde_json::Value;
-use stentor_engine::{bot::buttons::STREAM, command::BODY, entities, fields};
+use stentor_content::{buttons::STREAM, entities, fields};
+use stentor_engine::command::BODY;
 use stentor_proto::{
     Bytes,
     encryption::MESSAGE_TYPE,

@@ -1,7 +1,6 @@
 //! Applies word filters to the signals that clients show as text. Other signals, such as a call's set-up, are for programs
 //! and have words only by chance. A signal is never masked, and the hook does not see it.
 
-use stentor_engine::bot::answers::PART_TYPE;
 use stentor_proto::{
     reason::Reason,
     v1::{Refusal, Signal},
@@ -11,6 +10,7 @@ use super::{
     Checks, OWN_TYPES,
     content::{Content, Format},
 };
+use crate::decisions::bot::answers::PART_TYPE;
 
 impl Checks {
     /// Refuses a signal that would show a word of any filter. Its size must have been checked.

@@ -182,7 +182,7 @@ fn record_item(record: Bytes) -> Item {
 }
 
 /// The body of a record whose length has been checked.
-pub(crate) fn body(record: &Bytes) -> Bytes {
+pub fn body(record: &Bytes) -> Bytes {
     let header_len = record.first_chunk().map_or(0, |len| u32::from_le_bytes(*len) as usize);
     record.slice((record::PREFIX_BYTES + header_len).min(record.len())..)
 }

@@ -10,6 +10,9 @@ use stentor_proto::{
 
 use super::scope::{self, position, user_of};
 
+/// The most requests in flight that a bot can ask for.
+pub const MAX_CONNECTIONS: u32 = 100;
+
 /// The most bots of one app.
 pub const MAX_BOTS: usize = 500;
 /// All bots of an app with their origins and webhooks. Every node holds them.

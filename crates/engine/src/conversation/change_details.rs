@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use stentor_content::entities::check_text;
 use stentor_proto::{
     Message,
     ids::{AppId, ApplyLevel, ConversationId, Seq, StampMs},
@@ -26,7 +27,6 @@ use crate::{
     avatar, command,
     dedup::client_id::{self as keys, Known},
     effect::Outcome,
-    entities::check_text,
     key::{Entity, Kind, RowKey},
     operation::{Operation, Scope, Stop, check_actor, check_client_key},
     rights::{Denied, Rights},

@@ -14,6 +14,7 @@ mod tests;
 pub mod waiting;
 pub mod welcomes;
 
+use stentor_content::entities;
 use stentor_proto::{
     encryption::{FILE_TYPE, MESSAGE_TYPE},
     ids::UserId,
@@ -21,8 +22,6 @@ use stentor_proto::{
     reason::Reason,
     v1::{EntityKind, File, Refusal, Relation, TextEntity},
 };
-
-use crate::entities;
 
 /// Participants of an encrypted conversation, and devices that one commit adds. Frozen: another value needs a new apply
 /// level.

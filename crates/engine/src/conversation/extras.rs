@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use stentor_content::fields;
 use stentor_proto::{
     ids::{ClientId, UserId},
     internal::{Actor, ConversationRow, RunItem},
@@ -11,7 +12,7 @@ use stentor_proto::{
 };
 use twox_hash::XxHash3_64;
 
-use crate::{dedup::send_no::hash_words, fields, operation::id, rules::Rules};
+use crate::{dedup::send_no::hash_words, operation::id, rules::Rules};
 
 /// The value for `needs_role` of a user's message with these entities. The proposer sets it, since `apply` cannot see the
 /// policy.

@@ -204,10 +204,13 @@ mod tests {
     fn a_user_who_floods_with_the_largest_messages_keeps_no_comment_out() {
         let row = &mut RoomBudgetRow::default();
         for now_ms in (1_000..60_000).step_by(200) {
-            take(row, now_ms, crate::limits::DEFAULT_MAX_BODY_BYTES);
+            take(row, now_ms, stentor_flow::limits::DEFAULT_MAX_BODY_BYTES);
             assert!(take(row, now_ms + 100, 100), "at {now_ms} ms");
         }
-        assert!(!take(row, 60_000, crate::limits::MAX_BODY_BYTES) && take(row, 70_000, crate::limits::MAX_BODY_BYTES));
+        assert!(
+            !take(row, 60_000, stentor_flow::limits::MAX_BODY_BYTES)
+                && take(row, 70_000, stentor_flow::limits::MAX_BODY_BYTES)
+        );
     }
 
     proptest! {

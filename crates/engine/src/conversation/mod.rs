@@ -27,9 +27,8 @@ pub mod rtc;
 pub(crate) mod send;
 pub mod timers;
 
-pub use crate::entities;
-
 use bytes::Bytes;
+pub use stentor_content::entities;
 use stentor_proto::{
     ids::{Seq, Version},
     internal::{Actor, ClientKey, ConversationRow, OutboxRow},

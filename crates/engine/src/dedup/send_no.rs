@@ -186,6 +186,6 @@ fn hash(item: &RunItem) -> u64 {
 }
 
 /// One hash over fixed words; longer parts come in as their own hashes.
-pub(crate) fn hash_words<const N: usize>(words: [u64; N]) -> u64 {
+pub fn hash_words<const N: usize>(words: [u64; N]) -> u64 {
     XxHash3_64::oneshot(words.map(u64::to_le_bytes).as_flattened())
 }

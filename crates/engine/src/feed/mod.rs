@@ -4,14 +4,11 @@
 //! A position counts entries, and is never used twice: like a seq, it moves up to the shard's seq floor.
 
 pub(crate) mod change;
-mod lease;
 mod page;
 pub mod split;
 pub(crate) mod trim;
-pub mod wakeups;
 pub(crate) mod write;
 
-pub use lease::Leases;
 pub use page::{Span, spans};
 pub use trim::{AT_ONCE, expired, oldest_ms};
 

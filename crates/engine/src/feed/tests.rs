@@ -275,14 +275,3 @@ fn consumers_and_notes_are_bounded() {
         assert_eq!(shard.change(name, ""), Outcome::refused(Reason::BadId));
     }
 }
-
-#[test]
-fn a_claim_ends_the_earlier_lease_and_a_new_leader_keeps_the_first_holder_that_comes() {
-    let (row, mut leases) = (Shard::new().consumers(), Leases::default());
-    let [first, second] = [(); 2].map(|()| leases.claim((3, 9), "app", "one", &row));
-    let check = |leases: &mut Leases, term, holder| leases.check(term, "app", "one", holder).is_ok();
-    assert_eq!([first, second, 0].map(|holder| check(&mut leases, 3, holder)), [false, true, true]);
-    assert_eq!(leases.check(3, "other", "one", first), Ok(()));
-    assert_eq!([first, second].map(|holder| check(&mut leases, 4, holder)), [true, false]);
-    assert_ne!(Leases::default().claim((4, 9), "app", "one", &row), first);
-}

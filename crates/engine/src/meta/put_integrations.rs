@@ -14,12 +14,14 @@ use crate::{
     bot::registry,
     command,
     effect::Outcome,
+    integrations::{
+        push::providers,
+        webhook::{kafka, settings},
+    },
     operation::{Operation, Scope, Stop, id},
-    push::providers,
     rows::Rows,
     rules::{LEVEL_5, LEVEL_6, Rules},
     state,
-    webhook::{kafka, settings},
 };
 
 /// Every node keeps the integrations of every app in memory.

@@ -2,8 +2,6 @@
 //! directories are fenced, which replica continues each shard, and with which seqs.
 
 pub mod floor;
-pub mod lists;
-mod plan;
 #[cfg(test)]
 mod tests;
 
@@ -14,13 +12,11 @@ use stentor_proto::{
     internal::Fence,
 };
 
-pub use self::plan::{Broker, Plan, Rescued, Survey, Unconfirmed};
-
 /// The apply level of a rescue's entries.
 pub const SINCE: ApplyLevel = ApplyLevel(5);
 
 /// Lost entries of the meta shard may have assigned so many further incarnations.
-const SKIPPED_INCARNATIONS: u32 = 100;
+pub const SKIPPED_INCARNATIONS: u32 = 100;
 
 /// Up to which incarnation the directories of a broker that the cluster does not know are fenced. They have joined in entries
 /// that a rescue has lost, and can hold other lost entries.

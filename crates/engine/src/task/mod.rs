@@ -1,10 +1,6 @@
 //! Durable tasks: rows that ask the shard's leader to do something. A task is pending until a command removes or changes
 //! its row, so every new leader resumes it and it may run more than once. The store indexes pending tasks by due time, and
-//! [`Window`] decides which of them run.
-
-mod window;
-
-pub use window::Window;
+//! the `Window` of `stentor_control` decides which of them run.
 
 use stentor_proto::backoff::Backoff;
 

@@ -1,6 +1,7 @@
 //! Updates a user's profile. Unset fields are unchanged.
 
 use bytes::Bytes;
+use stentor_content::entities::check_text;
 use stentor_proto::{
     Message,
     ids::{AppId, ApplyLevel, UserId},
@@ -18,7 +19,6 @@ use crate::{
         send::crc_of,
     },
     effect::Outcome,
-    entities::check_text,
     key::{Entity, Kind, RowKey},
     operation::{Operation, Scope, Stop},
     rows::Rows,

@@ -37,7 +37,7 @@ pub(crate) const REQUEST_HEADERS: [&str; 4] = [REQUEST_ID, "traceparent", "trace
 pub(crate) static ID_HEADER: HeaderName = HeaderName::from_static(REQUEST_ID);
 static TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 
-/// The log target that nodes show by default, as in `stentor_engine::health`.
+/// The log target that nodes show by default, as in `stentor_control::health`.
 const NEWS: &str = "stentor::node";
 /// Each reason has a limit of its own, so that a flood of bad tokens hides no timeout.
 const LOG_LIMIT: BurstLimit = BurstLimit::new(100, Duration::from_secs(1));

@@ -3,7 +3,7 @@
 use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
 use futures_util::FutureExt;
-use stentor_engine::health::NEWS;
+use stentor_control::health::NEWS;
 use stentor_proto::{
     backoff::Backoff,
     ids::{AppId, ShardId},

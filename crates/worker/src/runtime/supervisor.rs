@@ -14,7 +14,7 @@ use futures_util::{
     future::BoxFuture,
     stream::{self, AbortHandle, BoxStream, FuturesUnordered, SelectAll},
 };
-use stentor_engine::feed::wakeups::MAX_STATES;
+use stentor_control::feed::wakeups::MAX_STATES;
 use stentor_proto::{
     ids::{AppId, ShardId},
     internal::{FeedState, FeedStateRead, FeedWakeups},

@@ -7,16 +7,12 @@ use std::{
 };
 
 use futures_util::future::try_join_all;
-use stentor_engine::{
-    bot::delivery::{Delivery, ROUND_MS, Read, Run, webhook_of},
-    webhook::Failure,
-};
 use stentor_proto::{
     internal::StoredBot,
     reason::Reason,
     v1::{Bot, BotUpdate, Refusal},
 };
-use stentor_worker::Lease;
+use stentor_worker::{Lease, decisions::Failure};
 use tokio::{
     sync::watch,
     task::{JoinError, JoinSet},
@@ -28,6 +24,7 @@ use super::{
     request::{Metrics, Receiver},
     suspended::{SuspendedBots, is_suspension},
 };
+use crate::decisions::delivery::{Delivery, ROUND_MS, Read, Run, webhook_of};
 
 /// The longest wait for an update. Each read wakes a parked shard.
 const IDLE: Duration = Duration::from_secs(3_600);

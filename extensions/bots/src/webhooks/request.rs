@@ -11,16 +11,19 @@ use prometheus_client::{
     registry::Registry,
 };
 use prost_reflect::{DescriptorPool, DynamicMessage, MessageDescriptor};
-use stentor_engine::{
-    bot::delivery::{request_id, type_name, webhook_of},
-    webhook::{Cause, Failure, payload, short_error},
-};
+use stentor_api::decisions::webhook::payload;
 use stentor_proto::{DESCRIPTORS, Message, internal::StoredBot, v1::BotUpdate};
 use stentor_transport::{
     outbound::{Outbound, Request, Response},
     webhook,
 };
-use stentor_worker::{Lease, judge_attempt};
+use stentor_worker::{
+    Lease,
+    decisions::{Cause, Failure, short_error},
+    judge_attempt,
+};
+
+use crate::decisions::delivery::{request_id, type_name, webhook_of};
 
 /// Many bots do their work before they respond.
 const TIMEOUT: Duration = Duration::from_secs(60);

@@ -103,7 +103,7 @@ impl App {
     }
 
     pub(super) fn delay_ms(&self) -> u64 {
-        stentor_engine::push::delay_ms(&self.integrations()).into()
+        stentor_engine::integrations::push::delay_ms(&self.integrations()).into()
     }
 
     pub(super) fn remember_user(&self, user: &str) {

@@ -1,4 +1,4 @@
-//! Reads participants and users, and turns the engine's verdicts into notices. `None` means that a read has failed.
+//! Reads participants and users, and turns the verdicts into notices. `None` means that a read has failed.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -6,15 +6,16 @@ use std::{
 };
 
 use futures_util::{StreamExt, stream};
-use stentor_api::is_quiet;
-use stentor_engine::push::{
-    decide::{Judge, Pass, Verdict},
-    follow_up::{Change, DELETED, FollowUp},
-    message::{Message, Place, payload},
-    providers::{accepts_clear, is_configured},
-    rtc::{News, Rung},
-    texts::compose,
+use stentor_api::{
+    decisions::push::{
+        decide::{Judge, Pass, Verdict},
+        message::{Message, Place, payload},
+        rtc::{News, Rung},
+        texts::compose,
+    },
+    is_quiet,
 };
+use stentor_engine::integrations::push::providers::{accepts_clear, is_configured};
 use stentor_proto::{
     ids::{ShardId, UserId},
     internal::{PushAudience, PushAudienceRequest, PushJob, PushReader, PushRegistration, PushUser, PushUsersRequest},
@@ -27,6 +28,7 @@ use super::{
     app::App,
     notice::{Notice, Sink, clear},
 };
+use crate::decisions::follow_up::{Change, DELETED, FollowUp};
 
 /// How long the conversation's own shard is waited for, and a shard of some of its users.
 pub(super) const CONVERSATION_TIMEOUT: Duration = Duration::from_secs(60);

@@ -12,14 +12,16 @@ use std::{
     time::Duration,
 };
 
-use crate::{Outcome, target_of};
-use stentor_engine::push::{
-    MAX_AGE_MS,
-    decide::Verdict,
-    message::REMINDER,
-    providers::accepts_clear,
-    queue::{Finish, Key, Queue, RECOUNTS, Ticket, is_reserved},
+use crate::{
+    Outcome,
+    decisions::queue::{Finish, Key, Queue, RECOUNTS, Ticket, is_reserved},
+    target_of,
 };
+use stentor_api::decisions::push::{
+    decide::{MAX_AGE_MS, Verdict},
+    message::REMINDER,
+};
+use stentor_engine::integrations::push::providers::accepts_clear;
 use stentor_proto::{
     ids::{ShardId, UserId},
     internal::{PushJobKind, PushRecord},
@@ -266,7 +268,7 @@ impl State {
         let (payload, to) = (&notice.payload, &notice.to);
         let Ok(shard) = self.app.cluster.shard_of(&self.app.id, &payload.conversation) else { return };
         let (records, time_ms) = (self.records.entry(shard).or_default(), self.app.now_ms());
-        let message = stentor_engine::push::message::clip(message, 256);
+        let message = stentor_api::decisions::push::message::clip(message, 256);
         let attempt =
             Some(PushAttempt { device: to.device.clone(), seq: payload.seq, time_ms, result: result.into(), message });
         records.push(PushRecord { user: payload.user.clone(), conversation: payload.conversation.clone(), attempt });

@@ -4,14 +4,12 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::{StreamExt, stream};
-use stentor_engine::push::{
-    SMALL_PARTICIPANTS,
-    decide::{Pass, Verdict},
-    job::is_follow_up,
+use stentor_api::decisions::push::{
+    decide::{Pass, SMALL_PARTICIPANTS, Verdict},
     message::Message,
-    providers::accepts_clear,
     rtc::News,
 };
+use stentor_engine::integrations::push::providers::accepts_clear;
 use stentor_proto::{
     ids::{Slot, UserId, id_hash},
     internal::{PushAudienceRequest, PushJob, PushJobKind, PushReader},
@@ -24,6 +22,7 @@ use super::{
     decide::{CONVERSATION_TIMEOUT, Subject},
     notice::{Notice, Run, Sink, clear},
 };
+use crate::decisions::job::is_follow_up;
 
 /// A large conversation is decided in chunks. Each waits this long for its attempts, so that decisions stay fresh.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(3);

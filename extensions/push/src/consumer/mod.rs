@@ -1,5 +1,5 @@
 //! The consumer `push` (docs/features/push.md). `shard` follows one feed, `jobs` finds whom a job concerns, `decide` reads what
-//! the engine's decisions need, and `dispatch` calls the push services for all shards of an app. `rtc` rings devices for calls.
+//! the decisions need, and `dispatch` calls the push services for all shards of an app. `rtc` rings devices for calls.
 
 mod app;
 mod decide;
@@ -18,7 +18,7 @@ use std::{
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
-use stentor_engine::push::{CONSUMER, is_active};
+use stentor_engine::integrations::push::{CONSUMER, is_active};
 use stentor_proto::{
     ids::AppId,
     internal::{FeedConsumerRow, Integrations},

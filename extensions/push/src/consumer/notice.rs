@@ -7,16 +7,17 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use stentor_engine::push::{
+use stentor_api::decisions::push::{
     decide::Verdict,
     message::{CLEAR, tag},
-    pending::{Pending, Recipient, Recipients},
 };
 use stentor_proto::{
     internal::{PushJob, PushJobKind, PushRegistration},
     v1::{PushPayload, PushProvider, PushToken},
 };
 use tokio::{sync::mpsc, time::timeout};
+
+use crate::decisions::pending::{Pending, Recipient, Recipients};
 
 /// One run of a job.
 pub(super) struct Run {

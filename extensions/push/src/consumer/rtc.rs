@@ -1,12 +1,10 @@
 //! Runs the tasks of calls: rings from the call's present row, stops, and missed calls. It writes nothing.
 
-use stentor_engine::{
-    conversation::rtc::view,
-    push::{
-        decide::Pass,
-        rtc::{News, Rung, STOPPED, Task, Work},
-    },
+use stentor_api::decisions::push::{
+    decide::Pass,
+    rtc::{News, Rung, STOPPED, Task, Work},
 };
+use stentor_engine::conversation::rtc::view;
 use stentor_proto::internal::{CallRowResponse, PushAudienceRequest, PushJob, PushJobKind};
 
 use super::{

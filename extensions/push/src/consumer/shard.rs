@@ -1,4 +1,4 @@
-//! Follows one shard's feed, and runs its jobs, rounds and rings when the engine says that they are due.
+//! Follows one shard's feed, and runs its jobs, rounds and rings when `decisions` says that they are due.
 
 use std::{
     sync::{
@@ -14,15 +14,8 @@ use futures_util::{
     stream::{self, FuturesUnordered},
 };
 use parking_lot::Mutex;
-use stentor_engine::push::{
-    MAX_AGE_MS, job,
-    pending::{Pending, Recipient, Recipients},
-    rings::Rings,
-    round_ms,
-    rounds::{Rounds, Step},
-    rtc::Task,
-    schedule::{Batch, Schedule},
-};
+use stentor_api::decisions::push::{decide::MAX_AGE_MS, rtc::Task};
+use stentor_engine::integrations::push::round_ms;
 use stentor_proto::{
     Message,
     internal::{FeedItem, FeedNote, PushJob, PushJobKind, PushRound},
@@ -37,6 +30,13 @@ use super::{
     dispatch::Dispatcher,
     notice::{Run, Sink},
     rtc,
+};
+use crate::decisions::{
+    job,
+    pending::{Pending, Recipient, Recipients},
+    rings::Rings,
+    rounds::{Rounds, Step},
+    schedule::{Batch, Schedule},
 };
 
 const READ_ENTRIES: u32 = 1_024;

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use parking_lot::Mutex;
-use stentor_engine::push::message::Message;
+use stentor_api::decisions::push::message::Message;
 use stentor_proto::ids::id_hash;
 
 /// Of all apps together.

@@ -9,7 +9,7 @@ use p256::{SecretKey, elliptic_curve::sec1::ToSec1Point};
 use ring::rand::{SecureRandom, SystemRandom};
 use serde_json::Value;
 use stentor_api::vapid_public_key;
-use stentor_engine::push::GOOGLE_TOKEN_URL;
+use stentor_engine::integrations::push::GOOGLE_TOKEN_URL;
 use stentor_proto::{
     internal::{ApnsCredentials, FcmCredentials, Integrations, VapidCredentials},
     reason::Reason,

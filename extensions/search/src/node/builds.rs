@@ -17,7 +17,7 @@ use std::{
 use crate::{Change, Epoch, Index, IndexError, Languages};
 use futures_util::{StreamExt, stream};
 use stentor_api::{Cluster, Handlers};
-use stentor_engine::health::NEWS;
+use stentor_control::health::NEWS;
 use stentor_proto::{
     Message,
     ids::{AppId, ShardId},

@@ -9,7 +9,6 @@ use crate::{Change, Index, analyzer};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use stentor_api::{Handlers, SearchablePage};
-use stentor_engine::health::NEWS;
 use stentor_proto::{
     Bytes, Message,
     ids::{ConversationId, ShardId},
@@ -30,6 +29,7 @@ use super::{
     splits, unavailable,
     unreadable::{Damage, MAX_CONVERSATIONS, Next, read_next, read_seqs, readable, remember},
 };
+use stentor_control::health::NEWS;
 use stentor_worker::{Progress, ShardFeed, retried};
 
 /// Entries of the feed, and events of a changed range, that are written together.

@@ -29,7 +29,6 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 use stentor_api::{Cluster, Handlers, LocalSearch, SEARCH_CONSUMER, queue_owner};
-use stentor_engine::health::NEWS;
 use stentor_gateway::config::SearchConfig;
 use stentor_proto::{
     ids::{AppId, UserId},
@@ -50,6 +49,7 @@ use self::{
     metrics::Metrics,
     pace::Pace,
 };
+use stentor_control::health::NEWS;
 use stentor_worker::{Consumer, ShardFeed};
 
 /// The pause between two checks of the embedded index, and of OpenSearch.

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 use crate::{Cursor, Hit, Index, MAX_HITS, Order, Query, Scope, Search, Visible, queues::THREADS};
 use futures_util::{StreamExt, future::join, stream};
 use stentor_api::{Handlers, Searchable, queue_owner};
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_proto::{
     Message,
     ids::{ConversationId, UserId},

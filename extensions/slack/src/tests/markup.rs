@@ -2,7 +2,7 @@
 
 use proptest::{prelude::*, sample::select, test_runner::RngSeed};
 use serde_json::json;
-use stentor_engine::text::{Text, end_of};
+use stentor_content::text::{Text, end_of};
 use stentor_proto::v1::EntityKind::{self, Bold, Code, Italic, Link, Mention, MentionAll, Quote, Strikethrough};
 
 use super::shown;

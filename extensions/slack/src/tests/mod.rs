@@ -4,7 +4,7 @@ mod markup;
 
 use proptest::prelude::*;
 use serde_json::{Value, json};
-use stentor_engine::{entities, fields::PUSH_TEXT, text::Text};
+use stentor_content::{entities, fields::PUSH_TEXT, text::Text};
 use stentor_proto::{
     reason::Reason,
     v1::EntityKind::{Bold, Code, Italic, Link, Mention, Quote},

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use stentor_engine::text::{end_of, name_length};
+use stentor_content::text::{end_of, name_length};
 use stentor_proto::v1::{EntityKind, TextEntity};
 
 pub(super) const MENTION: &str = "mention";

@@ -3,7 +3,7 @@
 use std::{cmp::Reverse, collections::BTreeMap, iter};
 
 use serde_json::{Value, json};
-use stentor_engine::text::{Text, end_of};
+use stentor_content::text::{Text, end_of};
 use stentor_proto::v1::{EntityKind, TextEntity};
 
 use super::{Error, USER_LINK, detect, language, link_value, utf16_len};

@@ -1,6 +1,6 @@
 //! Parses the mode `HTML`: a fixed set of tags, and four named character references.
 
-use stentor_engine::text::Text;
+use stentor_content::text::Text;
 use stentor_proto::v1::EntityKind;
 
 use super::{Error, MAX_DEPTH, language, mark_link};

@@ -1,6 +1,6 @@
 //! Parses the modes `MarkdownV2`, whose styles nest, and `Markdown`, whose styles do not.
 
-use stentor_engine::text::Text;
+use stentor_content::text::Text;
 use stentor_proto::v1::EntityKind;
 
 use super::{Error, MAX_DEPTH, language, mark_link};

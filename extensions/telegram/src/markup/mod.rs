@@ -11,7 +11,7 @@ mod tests;
 use std::fmt;
 
 use serde_json::Value;
-use stentor_engine::{entities::is_link, text::Text};
+use stentor_content::{entities::is_link, text::Text};
 use stentor_proto::v1::{EntityKind, TextEntity};
 
 pub use self::entities::entities_json;

@@ -3,7 +3,7 @@
 use EntityKind::{Bold, Code, Italic, Link, Mention, Quote, Spoiler, Strikethrough};
 use proptest::prelude::*;
 use serde_json::json;
-use stentor_engine::entities::check;
+use stentor_content::entities::check;
 
 use super::*;
 

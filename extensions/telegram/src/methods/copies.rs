@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use stentor_engine::fields::FORWARDED_FROM;
+use stentor_content::fields::FORWARDED_FROM;
 use stentor_proto::v1::{EntityKind, Event, EventKind, Send, event::Content};
 use tokio::time::Instant;
 

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
-use stentor_engine::{bot::scope, conversation::files::attachment, meta::rates::Meter, text::Text};
+use stentor_content::text::Text;
+use stentor_engine::{bot::scope, conversation::files::attachment, meta::rates::Meter};
 use stentor_proto::{
     method::messages,
     reason::Reason,

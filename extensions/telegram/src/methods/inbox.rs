@@ -1,10 +1,11 @@
 //! The methods about the bot itself: its updates, its webhook and its commands.
 
 use serde_json::{Value, json};
+use stentor_api::decisions::bot::methods;
+use stentor_content::text::prefix;
 use stentor_engine::{
-    bot::{delivery::MAX_CONNECTIONS, methods, scope},
+    bot::{registry::MAX_CONNECTIONS, scope},
     meta::rates::Meter,
-    text::prefix,
 };
 use stentor_proto::{
     method::{Method, bots},

@@ -3,7 +3,7 @@
 use futures_util::FutureExt;
 use percent_encoding::percent_decode_str;
 use serde_json::{Value, json};
-use stentor_engine::text::{Text, prefix};
+use stentor_content::text::{Text, prefix};
 use stentor_files::inspect::BY_CONTENT;
 use stentor_gateway::extension::Upload;
 use stentor_proto::{

@@ -4,14 +4,11 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
-use stentor_engine::{
-    bot::{
-        buttons::{self, MENU},
-        scope,
-    },
-    meta::rates::Meter,
+use stentor_content::{
+    buttons::{self, MENU},
     text::prefix,
 };
+use stentor_engine::{bot::scope, meta::rates::Meter};
 use stentor_proto::{
     method::users,
     v1::{BotScope, Details, GetProfilesRequest, Profile, UpdateProfileRequest, UpdateRequest},

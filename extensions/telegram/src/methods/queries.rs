@@ -1,7 +1,7 @@
 //! Answers the press of a button and the checkout of an invoice.
 
 use serde_json::Value;
-use stentor_engine::text::prefix;
+use stentor_content::text::prefix;
 use stentor_proto::{
     method::{bots, payments},
     reason::Reason,

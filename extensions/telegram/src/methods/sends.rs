@@ -2,18 +2,17 @@
 
 use futures_util::future::join;
 use serde_json::{Value, json};
-use stentor_engine::{
-    bot::scope,
-    conversation::files::attachment,
+use stentor_content::{
     fields::{FORWARDED_FROM, PUSH_SILENT},
-    session::signals::TYPING,
     text::Text,
 };
+use stentor_engine::{bot::scope, conversation::files::attachment};
 use stentor_proto::{
     method::{bots, messages},
     reason::Reason,
     v1::{BotScope, Event, File, Send, Signal, StreamTextRequest, event::Content},
 };
+use stentor_session::signals::TYPING;
 
 use crate::{
     Call, Error, Params,

@@ -11,12 +11,12 @@ mod watch;
 
 use std::sync::Arc;
 
-use stentor_engine::session::client::{Output, Step};
 use stentor_proto::{
     ids::ConversationId,
     method::Method,
     v1::{EventKind, Refusal},
 };
+use stentor_session::client::{Output, Step};
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
 pub(crate) use self::{

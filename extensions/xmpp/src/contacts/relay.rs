@@ -8,7 +8,7 @@
 use std::{collections::VecDeque, sync::Arc};
 
 use futures_util::future::{Either, select};
-use stentor_engine::limits::SIGNAL_BYTES;
+use stentor_flow::limits::SIGNAL_BYTES;
 use stentor_proto::{
     Bytes,
     ids::{ConversationId, DeviceId, UserId},

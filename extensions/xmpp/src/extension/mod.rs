@@ -15,7 +15,7 @@ use std::{
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use prometheus_client::metrics::gauge::Gauge;
-use stentor_engine::health::NEWS;
+use stentor_control::health::NEWS;
 use stentor_gateway::{
     GatewayConfig, StartError,
     config::XmppConfig,

@@ -2,7 +2,7 @@
 //! such as `!42.1`: the seq of the event that has shown it, and its number. A body of just that code presses it.
 
 use serde_json::Value;
-use stentor_engine::bot::buttons::{BUTTONS, Button, Buttons, KEYBOARD, Keyboard, is_web_url};
+use stentor_content::buttons::{BUTTONS, Button, Buttons, KEYBOARD, Keyboard, is_web_url};
 use stentor_proto::{
     ids::ConversationId,
     method::bots::PressButton,

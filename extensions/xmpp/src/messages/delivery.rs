@@ -4,13 +4,13 @@
 use std::pin::pin;
 
 use futures_util::future::select;
-use stentor_engine::session::client::Start;
 use stentor_proto::{
     ids::{ConversationId, Seq},
     method::{conversations::Show, users::ListDevices},
     record::Event,
     v1::{ConversationView, HistoryRequest, Refusal, Relation, ShowRequest},
 };
+use stentor_session::client::Start;
 
 use super::{
     HistoryLimits, ROOM_FIELD,

@@ -19,8 +19,8 @@ mod typing;
 
 use std::sync::Arc;
 
-use stentor_engine::session::client::{Output, Step};
 use stentor_proto::{Bytes, ids::ConversationId};
+use stentor_session::client::{Output, Step};
 
 use self::chat::Chat;
 pub(crate) use self::{

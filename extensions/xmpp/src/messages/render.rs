@@ -5,7 +5,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
-use stentor_engine::bot::buttons::BUTTONS;
+use stentor_content::buttons::BUTTONS;
 use stentor_proto::{
     method::messages::ListReactions,
     record::Event,

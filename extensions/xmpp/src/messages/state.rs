@@ -7,7 +7,7 @@ use std::{
 };
 
 use futures_util::future::select;
-use stentor_engine::limits::{DEVICE_SPARE_CONVERSATIONS, SESSION_SUBSCRIPTIONS};
+use stentor_flow::limits::{DEVICE_SPARE_CONVERSATIONS, SESSION_SUBSCRIPTIONS};
 use stentor_proto::ids::ConversationId;
 use tokio::sync::{Mutex, Notify, OwnedMutexGuard};
 

@@ -3,11 +3,11 @@
 
 use std::sync::Arc;
 
-use stentor_engine::session::signals::TYPING;
 use stentor_proto::{
     ids::ConversationId,
     v1::{Signal, Signaled},
 };
+use stentor_session::signals::TYPING;
 
 use super::{chat::Chat, ns};
 use crate::{session::Session, xml::Element};

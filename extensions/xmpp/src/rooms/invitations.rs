@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use stentor_engine::limits::SIGNAL_BYTES;
+use stentor_flow::limits::SIGNAL_BYTES;
 use stentor_proto::{
     ids::{ConversationId, UserId},
     method::{conversations, users},

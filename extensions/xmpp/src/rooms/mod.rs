@@ -17,7 +17,6 @@ use std::{collections::BTreeMap, sync::Arc};
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use prost::Message;
 use ring::digest;
-use stentor_engine::session::client::{Output, Step};
 use stentor_proto::{
     ids::{ConversationId, DIRECT_PREFIX, UserId},
     method::conversations::{ListParticipants, Show},
@@ -25,6 +24,7 @@ use stentor_proto::{
     record,
     v1::{self, EventKind, Relation},
 };
+use stentor_session::client::{Output, Step};
 
 pub(crate) use self::nick::of_name as nick_of_name;
 use self::{

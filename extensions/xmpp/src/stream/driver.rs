@@ -15,8 +15,8 @@ use std::{
 };
 
 use futures_util::{FutureExt, future::BoxFuture};
-use stentor_engine::session::client::Output;
 use stentor_proto::{reason::Reason, v1::Refusal};
+use stentor_session::client::Output;
 use tokio::{sync::oneshot, task::coop};
 
 use self::ending::{DRAIN_TIMEOUT_MS, Ending};

@@ -6,15 +6,13 @@ use std::{
 };
 
 use bytes::{Bytes, BytesMut};
-use stentor_engine::{
-    limits,
-    session::client::{Config, Output, SendAnswer},
-};
+use stentor_flow::limits;
 use stentor_proto::{
     frame::{self, ServerFrame},
     reason::Reason,
     v1::{self, Refusal},
 };
+use stentor_session::client::{Config, Output, SendAnswer};
 use tokio::sync::mpsc::{self, OwnedPermit, error::SendError, error::TrySendError};
 
 use super::server::Pipe;

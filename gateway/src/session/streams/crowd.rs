@@ -3,15 +3,13 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use stentor_engine::{
-    limits::SESSION_SUBSCRIPTIONS,
-    session::{listing::Ask, selection::Selection},
-};
+use stentor_flow::limits::SESSION_SUBSCRIPTIONS;
 use stentor_proto::{
     ids::ConversationId,
     internal::{UserConversationState, UserState},
     reason::Reason,
 };
+use stentor_session::{listing::Ask, selection::Selection};
 
 use super::{Session, Streams, refused_state};
 

@@ -8,14 +8,9 @@ use stentor_api::cursor::is_lost;
 use stentor_engine::{
     access::{screen::Live, sight::Sight},
     conversation::public::NOBODY,
-    delivery::{Deliver, Delivery, HeadNews, Next, Run, Step, run_of_items},
-    limits,
-    session::{
-        client::credit_cost,
-        frames::{fitting, shorten_headers},
-    },
     slots::is_wrong_shard,
 };
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes,
     frame::ServerFrame,
@@ -23,6 +18,11 @@ use stentor_proto::{
     internal::{self, Audience, gateway_frame::Frame},
     reason::Reason,
     v1::{self, ConversationState, Item, Refusal},
+};
+use stentor_session::{
+    client::credit_cost,
+    delivery::{Deliver, Delivery, HeadNews, Next, Run, Step, run_of_items},
+    frames::{fitting, shorten_headers},
 };
 
 use super::{Followed, From, Session, Streams};

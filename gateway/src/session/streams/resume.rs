@@ -1,6 +1,6 @@
 //! Tracks a resume, and reports when it is complete or waits only for unavailable shards.
 
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_proto::{ids::MAX_CONVERSATION_BYTES, v1};
 
 use super::Session;

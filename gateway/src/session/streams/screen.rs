@@ -1,19 +1,17 @@
 //! Keeps the sight of each stream, and applies the engine's screen to live pushes and hints. A push of messages alone never
 //! gets here.
 
-use stentor_engine::{
-    access::{
-        screen::{Live, Screen},
-        sight::Sight,
-    },
-    limits,
-    session::client::credit_cost,
+use stentor_engine::access::{
+    screen::{Live, Screen},
+    sight::Sight,
 };
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes, Message,
     frame::{PREFIX_BYTES, ServerFrame},
     v1::{self, Role},
 };
+use stentor_session::client::credit_cost;
 
 use super::{Followed, Session};
 use crate::{

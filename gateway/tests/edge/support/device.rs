@@ -62,7 +62,7 @@ impl Device {
         if let ServerFrame::Events(events) = &frame
             && self.gives_credit
         {
-            let bytes = events.items.iter().map(stentor_engine::session::client::credit_cost).sum();
+            let bytes = events.items.iter().map(stentor_session::client::credit_cost).sum();
             self.send(v1::Credit { bytes }).await;
         }
         frame

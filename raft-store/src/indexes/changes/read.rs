@@ -1,10 +1,8 @@
 //! Streams the rows that have changed since a position, from one snapshot of the database.
 
 use bytes::Bytes;
-use stentor_engine::{
-    key::{Class, RowKey, app_of},
-    limits,
-};
+use stentor_engine::key::{Class, RowKey, app_of};
+use stentor_flow::limits;
 use stentor_proto::ids::ShardId;
 use tokio::sync::{mpsc, oneshot};
 

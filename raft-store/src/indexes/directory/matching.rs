@@ -1,7 +1,7 @@
 //! Matches names and titles against a search. A change of the folding or of word boundaries needs a new version of the
 //! conversation index.
 
-use stentor_engine::text::is_ignorable;
+use stentor_content::text::is_ignorable;
 use unicode_normalization::UnicodeNormalization;
 use unicode_properties::{GeneralCategory, GeneralCategoryGroup, UnicodeGeneralCategory};
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_proto::{Message, internal::AppliedRow};
 
 use super::manifest::{self, Manifest, ROWS_FORMAT};

@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, io, path::Path, time::Duration};
 
 use parking_lot::Mutex;
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_proto::{ids::ShardId, internal::AppliedRow};
 use tokio::{sync::OwnedMutexGuard, time::Instant};
 

@@ -5,7 +5,13 @@
 use std::time::Duration;
 
 use futures_util::{StreamExt, TryStreamExt, future::try_join_all, stream};
-use stentor_engine::{command, consumer_groups, ledger::DEFAULT_RETENTION_MS, push, rescue::floor, webhook};
+use stentor_api::decisions::consumer_groups;
+use stentor_engine::{
+    command,
+    integrations::{push, webhook},
+    ledger::DEFAULT_RETENTION_MS,
+    rescue::floor,
+};
 use stentor_proto::{
     Bytes, Message,
     ids::{AppId, META_SHARD, ShardId},
@@ -121,10 +127,10 @@ async fn set_app_restore(
 /// The feed's consumers that an app's settings name.
 fn consumers(app: &AppId, settings: &Integrations) -> Vec<(AppId, String)> {
     let mut names: Vec<String> = settings.groups.iter().map(|it| consumer_groups::consumer(&it.name)).collect();
-    names.extend(settings.webhooks.iter().map(|it| webhook::consumer_name(&it.id)));
+    names.extend(settings.webhooks.iter().map(|it| stentor_api::decisions::webhook::consumer_name(&it.id)));
     names.extend(settings.kafka.is_some().then(|| webhook::kafka::CONSUMER.to_owned()));
     names.extend(push::is_active(settings).then(|| push::CONSUMER.to_owned()));
-    names.extend((!settings.bots.is_empty()).then(|| stentor_engine::bot::audience::CONSUMER.to_owned()));
+    names.extend((!settings.bots.is_empty()).then(|| stentor_api::decisions::bot::audience::CONSUMER.to_owned()));
     names.into_iter().map(|name| (app.clone(), name)).collect()
 }
 

@@ -1,8 +1,8 @@
 //! The admin calls for bots, which run on the leader of the meta shard, and the changes that any broker makes to them.
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use stentor_api::Cluster;
-use stentor_engine::bot::{audience, registry, scope};
+use stentor_api::{Cluster, decisions::bot::audience};
+use stentor_engine::bot::{registry, scope};
 use stentor_proto::{
     ids::{AppId, ClientId, UserId},
     internal::{ChangeBotWebhook, Integrations, StoredBot},

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use stentor_api::vapid_public_key;
-use stentor_engine::{command, push};
+use stentor_engine::{command, integrations::push};
 use stentor_proto::{
     Bytes,
     ids::{AppId, UserId},

@@ -1,7 +1,8 @@
 //! Reads and changes an app's credentials for Web Push, APNs and FCM, and its translations. No response
 //! contains a private key.
 
-use stentor_engine::push::{GOOGLE_TOKEN_URL, providers, texts};
+use stentor_api::decisions::push::texts;
+use stentor_engine::integrations::push::{GOOGLE_TOKEN_URL, providers};
 use stentor_proto::{
     ids::AppId,
     reason::Reason,

@@ -6,8 +6,11 @@ mod status;
 
 use std::time::Duration;
 
-use stentor_api::Cluster;
-use stentor_engine::webhook::{consumer_name, payload, settings};
+use stentor_api::{
+    Cluster,
+    decisions::webhook::{consumer_name, payload},
+};
+use stentor_engine::integrations::webhook::settings;
 use stentor_proto::{
     Bytes,
     ids::{AppId, ClientId},

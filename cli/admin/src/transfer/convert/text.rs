@@ -1,7 +1,7 @@
 //! Reads texts from the JSON of an export.
 
 use serde_json::Value;
-pub(super) use stentor_engine::text::Text;
+pub(super) use stentor_content::text::Text;
 
 /// A field that is text; empty if it is missing or of another type.
 pub(super) fn field<'v>(object: &'v Value, key: &str) -> &'v str {

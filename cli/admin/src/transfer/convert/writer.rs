@@ -11,9 +11,8 @@ use std::{
 
 use serde::Serialize;
 use stentor_cli_core::event_line::short;
-use stentor_engine::{
-    apply::LEVEL, conversation::files::PER_MESSAGE, entities, fields::SOURCE_ID, rules::Rules, text::end_of,
-};
+use stentor_content::{entities, fields::SOURCE_ID, text::end_of};
+use stentor_engine::{apply::LEVEL, conversation::files::PER_MESSAGE, rules::Rules};
 use stentor_proto::{
     Bytes, Message as _,
     ids::{ConversationId, DIRECT_PREFIX, MAX_CONVERSATION_BYTES, UserId},

@@ -1,12 +1,15 @@
 //! Serves the calls of bots within their scopes, and the methods by which a bot reads and changes its own settings.
 
 use base64::{Engine, prelude::BASE64_STANDARD};
+use stentor_control::rate_limit::{Class, Cost, Payer};
 use stentor_engine::{
-    bot::{delivery::MAX_CONNECTIONS, methods, registry, scope},
-    limits,
+    bot::{
+        registry::{self, MAX_CONNECTIONS},
+        scope,
+    },
     meta::rates::Meter,
-    rate::{Class, Cost, Payer},
 };
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes, Message,
     ids::{AppId, UserId},
@@ -18,7 +21,9 @@ use stentor_proto::{
 use stentor_transport::token::{BadToken, Caller, Claims};
 
 use crate::{
-    Budget, cost, event,
+    Budget, cost,
+    decisions::bot::methods,
+    event,
     handlers::{
         Handlers,
         groups::once_heard,

@@ -5,13 +5,9 @@ use std::collections::BTreeMap;
 
 use futures_util::future::try_join;
 use serde_json::json;
-use stentor_engine::{
-    bot::{
-        buttons::{self, Button},
-        numbers,
-    },
-    limits,
-};
+use stentor_content::buttons::{self, Button};
+use stentor_engine::bot::numbers;
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes,
     internal::{Audience, BotCheck, BotUpdateRow, StoredBot},

@@ -5,7 +5,8 @@ use std::time::Duration;
 use futures_util::future::try_join;
 use serde::Deserialize;
 use serde_json::json;
-use stentor_engine::{bot::scope, conversation::payment, effect::Outcome, fields::FORWARDED_FROM};
+use stentor_content::fields::FORWARDED_FROM;
+use stentor_engine::{bot::scope, conversation::payment, effect::Outcome};
 use stentor_proto::{
     backoff::Backoff,
     ids::AppId,

@@ -1,10 +1,8 @@
 //! Shows and lists public conversations. The list visits the shards in the order of their slots.
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use stentor_engine::{
-    limits,
-    slots::{ListCursor, Slots},
-};
+use stentor_engine::slots::{ListCursor, Slots};
+use stentor_flow::limits;
 use stentor_proto::{
     Message,
     ids::MAX_CONVERSATION_BYTES,

@@ -12,7 +12,6 @@ use std::{
 
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
-use stentor_engine::consumer_groups::consumer;
 use stentor_proto::{
     ids::{AppId, ShardId},
     internal::{FeedProgress, ShardCursor},
@@ -22,7 +21,7 @@ use stentor_proto::{
 use tokio::time::{Instant, sleep_until};
 
 use super::{SHARDS_AT_ONCE, is, once_heard, position, pull::for_caller};
-use crate::Handlers;
+use crate::{Handlers, decisions::consumer_groups::consumer};
 
 const PACE: Duration = Duration::from_millis(200);
 /// When a node remembers more leases, it forgets all. That costs one more log entry for each.

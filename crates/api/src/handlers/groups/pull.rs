@@ -9,7 +9,6 @@ use std::{
 };
 
 use futures_util::{FutureExt, StreamExt, future::BoxFuture, stream::FuturesUnordered};
-use stentor_engine::consumer_groups::{self, consumer, is_in_part};
 use stentor_proto::{
     Message,
     ids::{AppId, ShardId},
@@ -20,7 +19,10 @@ use stentor_proto::{
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{SHARDS_AT_ONCE, is, position};
-use crate::Handlers;
+use crate::{
+    Handlers,
+    decisions::consumer_groups::{self, consumer, is_in_part},
+};
 
 const DEFAULT_ENTRIES: u32 = 100;
 const MAX_ENTRIES: u32 = 1_000;

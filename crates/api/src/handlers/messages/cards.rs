@@ -1,7 +1,7 @@
 //! Task lists and calendar events. As for a vote, the handler reads the card as the caller and passes its rules and its
 //! version in the command.
 
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes, Message,
     internal::{CardRules, Relate},

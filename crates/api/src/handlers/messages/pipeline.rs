@@ -9,7 +9,7 @@ use std::{
 };
 
 use futures_util::future::join_all;
-use stentor_engine::limits;
+use stentor_flow::limits;
 use stentor_proto::{
     Bytes,
     ids::{AppId, ClientId},

@@ -1,15 +1,8 @@
 //! `Push/Explain` and `Push/Test`: why a message notifies a device or not, and whether the device can be reached.
 
 use futures_util::future::join_all;
-use stentor_engine::{
-    limits,
-    push::{
-        attempts::outcome,
-        decide::{Judge, Verdict},
-        message::Message,
-        providers::is_configured,
-    },
-};
+use stentor_engine::integrations::push::providers::is_configured;
+use stentor_flow::limits;
 use stentor_proto::{
     ids::ConversationId,
     internal::PushAudienceRequest,
@@ -23,7 +16,16 @@ use stentor_proto::{
 use stentor_transport::token::Claims;
 
 use super::provider_of;
-use crate::{Handlers, handlers::conversation_id, is_quiet};
+use crate::{
+    Handlers,
+    decisions::push::{
+        attempts::outcome,
+        decide::{Judge, Verdict},
+        message::Message,
+    },
+    handlers::conversation_id,
+    is_quiet,
+};
 
 /// The attempts of one device in a response, besides those of the message.
 const ATTEMPTS: usize = 20;

@@ -3,16 +3,8 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
-use stentor_engine::{
-    conversation::relate::card::ATTENDEES_AT_ONCE,
-    limits,
-    push::{
-        CONSUMER,
-        message::{Kind, Message},
-        rtc,
-    },
-    slots,
-};
+use stentor_engine::{conversation::relate::card::ATTENDEES_AT_ONCE, integrations::push::CONSUMER, slots};
+use stentor_flow::limits;
 use stentor_proto::{
     ids::{AppId, Slot, UserId},
     internal::{
@@ -29,7 +21,15 @@ use stentor_proto::{
 };
 use stentor_transport::token::Claims;
 
-use crate::{Handlers, event, handlers::splits::regrouped};
+use crate::{
+    Handlers,
+    decisions::push::{
+        message::{Kind, Message},
+        rtc,
+    },
+    event,
+    handlers::splits::regrouped,
+};
 
 fn reader(app: &AppId) -> Result<Claims, Refusal> {
     Ok(Claims {

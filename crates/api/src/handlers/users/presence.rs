@@ -4,7 +4,8 @@
 use std::collections::BTreeSet;
 
 use futures_util::{StreamExt, stream};
-use stentor_engine::{access::sight, command, effect::Outcome, gossip::Seen};
+use stentor_engine::{access::sight, command, effect::Outcome};
+use stentor_gossip::protocol::Seen;
 use stentor_proto::{
     Bytes,
     ids::{ConversationId, UserId},

@@ -2,8 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use stentor_engine::gossip::profile_topic;
-use stentor_gossip::Watch;
+use stentor_gossip::{Watch, protocol::profile_topic};
 use stentor_proto::{
     ids::UserId,
     reason::Reason,

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{StreamExt, future::try_join, stream};
+use stentor_content::fields::SOURCE_ID;
 use stentor_engine::{
     bot::scope,
     command,
     effect::Outcome,
-    fields::SOURCE_ID,
     slots,
     user::update_profile::{take_fields, update_profile_with, with_avatar},
 };

@@ -10,8 +10,7 @@ use std::{
 };
 
 use futures_util::{Stream, stream};
-use stentor_engine::gossip::user_key;
-use stentor_gossip::Watch;
+use stentor_gossip::{Watch, protocol::user_key};
 use stentor_proto::{
     ids::UserId,
     v1::{GetPresenceRequest, GetPresenceResponse, Refusal, UserPresence},

@@ -7,6 +7,7 @@ mod queue;
 #[cfg(test)]
 mod tests;
 
+use stentor_content::entities::check_text;
 use stentor_proto::{
     ids::{AppId, ApplyLevel, ClientId, ConversationId, Seq, UserId},
     internal::{
@@ -25,7 +26,6 @@ use crate::{
     apply::Txn,
     command,
     effect::Outcome,
-    entities::check_text,
     key::{Entity, Kind, RowKey},
     operation::{Operation, Scope, Stop, id},
     rows::{Row, Rows},

@@ -2,6 +2,7 @@
 //! takes it.
 
 use bytes::Bytes;
+use stentor_content::picture;
 use stentor_proto::{
     ids::{AppId, ApplyLevel, ConversationId, Seq},
     internal::{
@@ -21,7 +22,6 @@ use crate::{
     effect::Outcome,
     key::{Entity, RowKey},
     operation::{Operation, Scope, Stop, check_actor, check_client_key},
-    picture,
     rows::Rows,
     rules::{LEVEL_5, LEVEL_6, Rules},
     state,

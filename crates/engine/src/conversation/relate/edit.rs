@@ -1,5 +1,6 @@
 //! Replaces the content of the author's own message. The original event is kept.
 
+use stentor_content::fields;
 use stentor_proto::{
     internal::{Relate, RelatedRow},
     reason::Reason,
@@ -9,7 +10,6 @@ use stentor_proto::{
 use super::{Also, By, Kind};
 use crate::{
     conversation::{encryption, files, send::check_content},
-    fields,
     rights::Denied,
     rules::Rules,
 };

@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// Options of a poll. This and the next are frozen: another value needs a new apply level.
-pub const OPTIONS: u32 = crate::entities::POLL_OPTIONS;
+pub const OPTIONS: u32 = stentor_content::entities::POLL_OPTIONS;
 /// Votes in one poll, of all users together: each stands with its user's name in one row.
 const VOTES: usize = 20_000;
 

@@ -3,11 +3,11 @@
 
 use std::{collections::BTreeSet, ops::Range};
 
-use stentor_api::Handlers;
-use stentor_engine::{
-    slots::is_wrong_shard,
-    webhook::{consumer_name, notes},
+use stentor_api::{
+    Handlers,
+    decisions::webhook::{consumer_name, notes},
 };
+use stentor_engine::slots::is_wrong_shard;
 use stentor_proto::{
     Bytes, Message,
     ids::{AppId, ShardId, Slot},

@@ -1,6 +1,6 @@
 //! The admin calls for the Kafka sink. Its client connects to whatever addresses Kafka advertises, so only the operator sets it.
 
-use stentor_engine::webhook::kafka::{self, CONSUMER};
+use stentor_engine::integrations::webhook::kafka::{self, CONSUMER};
 use stentor_proto::{
     ids::AppId,
     reason::Reason,

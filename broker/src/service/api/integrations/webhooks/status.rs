@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
-use stentor_engine::webhook::notes;
+use stentor_api::decisions::webhook::notes;
 use stentor_proto::{
     Message,
     ids::{AppId, ShardId},

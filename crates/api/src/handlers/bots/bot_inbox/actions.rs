@@ -3,16 +3,9 @@
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde_json::{Value, json};
-use stentor_engine::{
-    bot::{
-        answers::PART_BYTES,
-        buttons::{self, STREAM_BYTES},
-        inbox::DATA_BYTES,
-        scope,
-    },
-    limits,
-    session::signals,
-};
+use stentor_content::buttons::{self, STREAM_BYTES};
+use stentor_engine::bot::{inbox::DATA_BYTES, scope};
+use stentor_flow::limits;
 use stentor_proto::{
     Message, bot_queries,
     ids::UserId,
@@ -27,11 +20,13 @@ use stentor_proto::{
         StreamTextResponse,
     },
 };
+use stentor_session::signals;
 use stentor_transport::token::Claims;
 
 use super::{AT_ONCE, fill::Events};
 use crate::{
     Handlers,
+    decisions::bot::answers::PART_BYTES,
     handlers::{conversation_id, query::decode_response, user_id},
 };
 
@@ -228,7 +223,7 @@ impl Handlers {
         let request = GetTextRequest { conversation, user: claims.user.to_string(), stream, offset };
         let text = self.text_so_far(claims, request).await?.text;
         // A retry also finds what follows its offset.
-        let text = stentor_engine::text::prefix(&text, (part.offset - offset) as usize);
+        let text = stentor_content::text::prefix(&text, (part.offset - offset) as usize);
         let cut_word = text.split_once(char::is_whitespace).filter(|_| offset > 0);
         Ok(cut_word.map_or(text, |(_, rest)| rest).to_owned())
     }

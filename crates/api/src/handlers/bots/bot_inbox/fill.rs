@@ -3,11 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::{join, join_all};
-use stentor_engine::{
-    bot::{audience, numbers, scope},
-    fields::FORWARDED_FROM,
-    limits,
-};
+use stentor_content::fields::FORWARDED_FROM;
+use stentor_engine::bot::{numbers, scope};
+use stentor_flow::limits;
 use stentor_proto::{
     Message,
     ids::UserId,
@@ -21,7 +19,9 @@ use stentor_proto::{
 use stentor_transport::token::Claims;
 
 use crate::{
-    Handlers, event,
+    Handlers,
+    decisions::bot::audience,
+    event,
     handlers::{files, users::profiles::MOST_USERS},
 };
 
