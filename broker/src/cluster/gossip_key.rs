@@ -7,7 +7,7 @@ use stentor_gossip::{Gossip, protocol};
 use stentor_proto::{
     Bytes,
     ids::META_SHARD,
-    internal::{Command, NodeCard},
+    internal::NodeCard,
     reason::Reason,
     v1::{NodeStatus, Refusal},
 };

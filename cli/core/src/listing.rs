@@ -35,8 +35,7 @@ pub async fn list_conversations(
 /// Everybody who takes part.
 pub async fn all_participants(api: &Api, conversation: &str) -> Result<Vec<v1::Participant>, Failure> {
     let mut all = Vec::new();
-    let request =
-        |after| ListParticipantsRequest { conversation: conversation.into(), after, limit: PAGE, ..Default::default() };
+    let request = |after| ListParticipantsRequest { conversation: conversation.into(), after, limit: PAGE };
     api.pages::<conversations::ListParticipants>(request, |page| {
         all.extend(page.participants);
         Ok(page.next)

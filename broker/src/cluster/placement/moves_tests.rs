@@ -108,10 +108,8 @@ impl Cluster {
             assert!(received.placement == self.view.placement && received.head.brokers == self.view.brokers);
         }
         let gateways = self.streams.len() / STREAMS_PER_GATEWAY;
-        let views: usize = leaders.into_iter().map(|leaders| self.view.to_proto(leaders).encoded_len()).sum();
         samples.add("bytes to each broker", entry as u128);
         samples.add("bytes to each gateway", (bytes / gateways) as u128);
-        samples.add("bytes to each gateway, as whole views", views as u128);
         samples.add("µs of a broker to encode for all gateways", encoding.as_micros() / STREAMS_PER_GATEWAY as u128);
         samples.add("µs of a gateway to decode", decoding.as_micros() / gateways as u128);
         (entry, bytes / gateways)
