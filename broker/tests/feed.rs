@@ -73,8 +73,7 @@ impl Feed {
 
 /// Repeats a call until a leader answers it. A refusal is returned as its reason.
 async fn settled<T, F: Future<Output = Result<T, Refusal>>>(call: impl Fn() -> F) -> Result<T, String> {
-    let is_final =
-        |refusal: &Refusal| !["UNAVAILABLE", "OUTCOME_UNKNOWN", "NOT_BUILT"].contains(&refusal.reason.as_str());
+    let is_final = |refusal: &Refusal| !["UNAVAILABLE", "OUTCOME_UNKNOWN"].contains(&refusal.reason.as_str());
     let answer = eventually("a leader answers", || async {
         Some(Box::pin(call()).await).filter(|answer| answer.as_ref().err().is_none_or(is_final))
     });

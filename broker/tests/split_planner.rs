@@ -79,7 +79,7 @@ async fn a_split_is_previewed_made_once_and_refused_for_bad_input() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow: make split-test"]
-async fn an_upgraded_cluster_splits_only_when_allowed_and_down_to_a_single_slot() {
+async fn an_upgraded_cluster_keeps_its_setting_and_splits_down_to_a_single_slot() {
     let mut cluster = Cluster::configure(1, 1);
     cluster.start_older(0).await;
     cluster.ready().await;

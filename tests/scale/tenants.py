@@ -78,7 +78,7 @@ class Tenants:
             try:
                 return self.cluster.post(token, method, request, via or BROKERS[0])
             except ApiError as error:
-                if error.status not in (401, 429, 503, 504) and error.reason not in ("WRONG_APP", "NOT_BUILT"):
+                if error.status not in (401, 429, 503, 504) and error.reason != "WRONG_APP":
                     raise
             time.sleep(0.1)
         return self.cluster.post(token, method, request, via or BROKERS[0])

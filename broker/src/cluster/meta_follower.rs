@@ -175,7 +175,7 @@ pub(crate) async fn found(node: Arc<Node>, meta: Arc<HostedShard>, bootstrap: Bo
             match meta.reader.row(&placement_key()).await {
                 Ok(None) => {
                     if let Err(what) = write_rows(&node, &meta, &bootstrap).await {
-                        tracing::info!(what, "the cluster is not founded yet");
+                        node.waits_for(&format!("the cluster is not founded yet: {what}"));
                     }
                 }
                 Ok(Some(_)) => return,
@@ -194,9 +194,7 @@ async fn write_rows(node: &Node, meta: &HostedShard, bootstrap: &Bootstrap) -> R
     for (place, command) in founding_commands(&node.config, bootstrap)?.into_iter().enumerate() {
         if place == 1 {
             // The cluster has its name. With its placement it is there, and should follow the newest rules by then.
-            if !upgrade_task::step(node, meta).await {
-                return Err("its apply level has not risen".into());
-            }
+            upgrade_task::step(node, meta).await?;
             write_safeguards(node, meta, bootstrap).await?;
         }
         match meta.proposer.call_at(node.levels.active(), command::encode(&command)).await.as_deref() {

@@ -31,8 +31,11 @@ pub(crate) async fn run(node: Arc<Node>) {
         if may_rise && let Err(why) = check_gate(&node).await {
             return node.fail(&why);
         }
-        if may_rise && let Some(meta) = node.replicas.get(META_SHARD).filter(|meta| meta.ready()) {
-            step(&node, &meta).await;
+        if may_rise
+            && let Some(meta) = node.replicas.get(META_SHARD).filter(|meta| meta.ready())
+            && let Err(why) = step(&node, &meta).await
+        {
+            tracing::debug!(why, "the apply level stays");
         }
         tokio::select! {
             changed = view.changed() => if changed.is_err() { return },
@@ -43,11 +46,10 @@ pub(crate) async fn run(node: Arc<Node>) {
 
 /// Fails if the cluster is below the oldest supported level, and cannot rise without the operator.
 async fn check_gate(node: &Node) -> Result<(), String> {
-    if node.levels.is_supported() {
+    // Until the copy of the meta shard has caught up, it may only lack the raise.
+    if !*node.meta_recovered.borrow() || node.levels.is_supported() {
         return Ok(());
     }
-    // Until the copy of the meta shard has caught up, it may only lack the raise.
-    let is_current = *node.meta_recovered.borrow();
     let Step::Blocked(by) = decide(node, &ask::ask_all(node).await).await else { return Ok(()) };
     let problem = format!("UNSUPPORTED_VERSION: the cluster follows apply level {}", node.levels.stored());
     match by {
@@ -56,33 +58,30 @@ async fn check_gate(node: &Node) -> Result<(), String> {
             hold_others(&node.links, false).await;
             Ok(())
         }
-        Waiting::Held if is_current => Err(format!(
+        Waiting::Held => Err(format!(
             "{problem}, which is held: run `stentor admin upgrade finalize` first, or start the brokers with --finalize-upgrade"
         )),
-        Waiting::Older(broker) if is_current => Err(format!(
+        Waiting::Older(broker) | Waiting::Silent(broker) => Err(format!(
             "{problem}, and {} runs an older release: upgrade to {OLDEST_RELEASE} first, or stop all nodes",
             node.name_of(broker)
         )),
-        _ => Ok(()),
     }
 }
 
-/// Asks all brokers what they know, and raises the level if it may rise. Returns whether it has.
-pub(crate) async fn step(node: &Node, meta: &HostedShard) -> bool {
+/// Asks all brokers what they know, and raises the level if it may rise. The error says why it has not.
+pub(crate) async fn step(node: &Node, meta: &HostedShard) -> Result<(), String> {
     let told = ask::ask_all(node).await;
-    let step = decide(node, &told).await;
-    let Step::Raise(level) = step else {
-        tracing::debug!(?step, "the apply level stays");
-        return false;
+    let level = match decide(node, &told).await {
+        Step::Newest => return Ok(()),
+        Step::Raise(level) => level,
+        Step::Wait(waiting) | Step::Blocked(waiting) => return Err(waiting.to_string()),
     };
     let founders = if node.levels.is_founder() { node.config.peers.len().max(1) as u32 } else { 0 };
-    let result = meta.proposer.call_at(level, command::encode(&command::raise_level(level, founders))).await;
-    let has_risen = matches!(result.as_deref(), Ok([outcome]) if outcome.refusal().is_none());
-    match has_risen {
-        true => tracing::info!(%level, "the cluster follows newer rules"),
-        false => tracing::info!(%level, ?result, "the apply level has not risen yet"),
+    match meta.proposer.call_at(level, command::encode(&command::raise_level(level, founders))).await.as_deref() {
+        Ok([outcome]) if outcome.refusal().is_none() => tracing::info!(%level, "the cluster follows newer rules"),
+        other => return Err(format!("{other:?}")),
     }
-    has_risen
+    Ok(())
 }
 
 async fn decide(node: &Node, told: &[(BrokerId, Option<Told>)]) -> Step {

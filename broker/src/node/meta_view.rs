@@ -67,7 +67,7 @@ pub(crate) struct MetaView {
     pub(crate) level: ApplyLevel,
     /// The level of the release that founded the cluster; 0: one before 0.3.0.
     pub(crate) founded_level: u32,
-    /// Tells the cluster from another one with the same id; 0 below apply level 5.
+    /// Tells the cluster from another one with the same id.
     pub(crate) instance: u64,
     /// The stricter rules that are on.
     pub(crate) safeguards: Safeguards,

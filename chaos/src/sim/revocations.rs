@@ -61,8 +61,8 @@ impl<'a> Revocations<'a> {
     pub(super) async fn begin(cluster: &'a Cluster, is_upgraded: bool) -> Result<Self, String> {
         if !is_upgraded {
             revoke_early(cluster).await?;
+            sleep(DEADLINE).await;
         }
-        sleep(DEADLINE).await;
         let late = try_join_all(LATE.into_iter().enumerate().map(|(n, name)| connect(cluster, name, n))).await;
         let spared = connect(cluster, SPARED, 0).await.map_err(|error| error.to_string())?;
         Ok(Self { cluster, late: late.map_err(|error| error.to_string())?, spared })

@@ -23,7 +23,8 @@ pub fn read(file: impl Read) -> io::Result<String> {
 /// Passes the text of a file to `write`, piece by piece. Returns whether the text has exactly the file's bytes.
 ///
 /// # Errors
-/// `InvalidData` names the first line with invalid bytes.
+/// `InvalidData` names the first line with invalid bytes. `UnexpectedEof`: the file ends inside a character, and `write` has got
+/// all text before that.
 pub fn decode(file: impl Read, mut write: impl FnMut(&str) -> io::Result<()>) -> io::Result<bool> {
     let (mut file, mut decoder) = (BufReader::with_capacity(BUFFER_BYTES, file), UTF_8.new_decoder());
     let (mut piece, mut line, mut file_bytes, mut text_bytes) = (String::with_capacity(BUFFER_BYTES), 1, 0, 0);
@@ -40,7 +41,8 @@ pub fn decode(file: impl Read, mut write: impl FnMut(&str) -> io::Result<()>) ->
                  with `iconv -f WINDOWS-1252 -t UTF-8`",
                 decoder.encoding().name()
             );
-            return Err(io::Error::new(io::ErrorKind::InvalidData, problem));
+            let kind = if is_end { io::ErrorKind::UnexpectedEof } else { io::ErrorKind::InvalidData };
+            return Err(io::Error::new(kind, problem));
         }
         write(&piece)?;
         (file_bytes, text_bytes) = (file_bytes + read, text_bytes + piece.len());

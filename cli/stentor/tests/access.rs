@@ -152,20 +152,6 @@ fn users_join_by_links() {
     assert!(!history.contains(link["token"].as_str().unwrap()));
 }
 
-/// A new cluster follows its newest rules a moment after its start.
-async fn built<T, F: Future<Output = Result<T, ClientError>>>(call: impl Fn() -> F) -> T {
-    soon("the newest rules", async {
-        loop {
-            match call().await {
-                Err(error) if error.refusal().is_some_and(|refusal| refusal.reason == "NOT_BUILT") => {}
-                told => return told.unwrap(),
-            }
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    })
-    .await
-}
-
 fn reason<T: std::fmt::Debug>(told: Result<T, ClientError>) -> String {
     told.unwrap_err().refusal().unwrap().reason.clone()
 }
@@ -180,7 +166,7 @@ async fn devices_hear_of_it_and_are_told_why_not() {
     bob.subscribe(&club, From::Cursor).await.unwrap();
     let mut slow = Permissions::default();
     slow.slow_mode_s = Some(3_600);
-    assert!(built(|| ann.set_permissions(&club, slow, None)).await.is_some());
+    assert!(ann.set_permissions(&club, slow, None).await.unwrap().is_some());
     bob.send(&club, Message::text("one")).await.unwrap();
     let refused = bob.send(&club, Message::text("two")).await.unwrap_err();
     let refusal = refused.refusal().unwrap();

@@ -84,7 +84,7 @@ impl Chat {
         let tea = ConversationId::new(cluster.group(&["bob"])).unwrap();
         let ann = Self::connect(&cluster, "gateway-1", ("ann", "phone")).await;
         let hello = ann.send(&tea, Message::text("hello")).await.unwrap().seq;
-        until("the newest apply level", async || ann.react(&tea, hello, "👍").await.is_ok()).await;
+        ann.react(&tea, hello, "👍").await.unwrap();
         follow(&ann, &tea, hello).await;
         Self { cluster, ann, tea }
     }

@@ -71,7 +71,6 @@ impl World {
         let world = Self { gateway: cluster.channel("gateway-1"), broker: cluster.channel("broker-1"), cluster };
         wait_until("shards can be split", || world.run("admin split 1 --dry-run").code == 0);
         let ann = world.user("ann");
-        while ann.call("Conversations/ListPublic", json!({})).await == Err("NOT_BUILT".into()) {}
         for (room, user) in rooms().into_iter().zip(users()) {
             let (kind, permissions) = ("CONVERSATION_KIND_GROUP", json!({ "public": true }));
             let create =

@@ -86,7 +86,7 @@ async fn a_session_that_ends_takes_its_cursors_with_it() {
     ann.send(moved(&[("c", 4)])).await;
     ann.writer.finish().await;
     until("the cursor", async || cluster.world.delivered("ann", "phone", "c") == Some(4)).await;
-    assert!(!cluster.world.deferred().contains(&true));
+    assert_eq!(cluster.world.deferred()[..2], [false, false], "the session and its cursor; a receipt may follow");
     until("the session's end", async || cluster.metric("stentor_gateway_sessions").await < 0.5).await;
 }
 

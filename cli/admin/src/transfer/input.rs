@@ -117,7 +117,7 @@ pub(super) fn open(input: &Input, args: &ImportArgs, users: &UserMap) -> Result<
                 reader.archive(&zip)
             })
         }
-        Some(file) => match Source::of(name.clone(), file) {
+        Some(file) => match Source::of_truncated(name.clone(), file, args.allow_incomplete) {
             Ok(file) => {
                 if input.id.is_empty() && format(&file).map_err(unreadable)? == Format::Text {
                     return Err(Failure::misuse(format_args!(
@@ -128,8 +128,12 @@ pub(super) fn open(input: &Input, args: &ImportArgs, users: &UserMap) -> Result<
                 reader.finds_files_in(folder.filter(|_| !input.id.is_empty()).map_or(Root::None, Root::Folder));
                 reader.file(file, &input.id)
             }
-            Err(error) if error.kind() != io::ErrorKind::InvalidData => return Err(unreadable(error)),
-            Err(error) if input.id.is_empty() || archive::is_text(&name) => Err(error),
+            Err(error) if !matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof) => {
+                return Err(unreadable(error));
+            }
+            Err(error) if input.id.is_empty() || archive::is_text(&name) || !super::source::is_binary(path) => {
+                Err(error)
+            }
             // A folder may have a file such as `.DS_Store` beside its conversations.
             Err(error) => {
                 reader.writer.warnings.add_general(Caveat::LeftOut, &format!("left out, {error}"));

@@ -53,9 +53,18 @@ impl Source {
 
     /// A file with a byte order mark, or with carriage returns as line ends, is rewritten to a temporary one. Any other is
     /// read in place, since an export can be larger than `TMPDIR`.
-    pub(super) fn of(name: String, mut file: File) -> io::Result<Arc<Self>> {
+    pub(super) fn of(name: String, file: File) -> io::Result<Arc<Self>> {
+        Self::of_truncated(name, file, false)
+    }
+
+    /// With `may_be_truncated`, a file that ends inside a character has the text before that.
+    pub(super) fn of_truncated(name: String, mut file: File, may_be_truncated: bool) -> io::Result<Arc<Self>> {
         file.rewind()?;
-        let file = if text_file::decode(&file, |_| Ok(()))? { file } else { decoded(file)? };
+        let is_plain = match text_file::decode(&file, |_| Ok(())) {
+            Err(error) if may_be_truncated && error.kind() == io::ErrorKind::UnexpectedEof => false,
+            is_plain => is_plain?,
+        };
+        let file = if is_plain { file } else { decoded(file)? };
         let file = if ends_lines_with_cr(&file)? { with_line_feeds(file)? } else { file };
         Ok(Arc::new(Self { name, file, media: OnceLock::new(), orphans: OnceLock::new() }))
     }
@@ -103,8 +112,17 @@ pub(super) fn spooled(mut from: impl Read) -> io::Result<File> {
 fn decoded(mut file: File) -> io::Result<File> {
     file.rewind()?;
     let mut to = tempfile::tempfile()?;
-    text_file::decode(file, |piece| to.write_all(piece.as_bytes()))?;
-    Ok(to)
+    match text_file::decode(file, |piece| to.write_all(piece.as_bytes())) {
+        Err(error) if error.kind() != io::ErrorKind::UnexpectedEof => Err(error),
+        _ => Ok(to),
+    }
+}
+
+/// Whether a file begins like no text does.
+pub(super) fn is_binary(path: &Path) -> bool {
+    let mut start = Vec::new();
+    File::open(path).and_then(|file| file.take(BUFFER_BYTES as u64).read_to_end(&mut start)).is_ok()
+        && start.contains(&0)
 }
 
 /// A place between two lines.
@@ -244,5 +262,13 @@ mod tests {
     fn carriage_returns_end_lines_where_they_outnumber_line_feeds() {
         assert_eq!(texts(&source(b"a\rb\r\rc\r\n"), Mark::default()), [&b"a"[..], b"b", b"", b"c"]);
         assert_eq!(texts(&source(b"a\rb\nc\n"), Mark::default()), [&b"a\rb"[..], b"c"]);
+    }
+
+    #[test]
+    fn a_file_that_ends_inside_a_character_is_read_only_if_it_may_be_truncated() {
+        let open =
+            |is_allowed| Source::of_truncated("it".into(), spooled(&"tea\n茶".as_bytes()[..6]).unwrap(), is_allowed);
+        assert!(open(false).is_err());
+        assert_eq!(io::read_to_string(open(true).unwrap().reader()).unwrap(), "tea\n");
     }
 }

@@ -63,8 +63,7 @@ impl App {
     }
 
     async fn allow(&self) {
-        let set = || self.cluster.run(&["admin", "config", "set", "encryption.mode=allow"], b"");
-        wait_until("the cluster has its apply level", || set().code == 0);
+        self.cluster.run(&["admin", "config", "set", "encryption.mode=allow"], b"").well();
         until("the policy", async || self.welcome().await.encryption() == EncryptionMode::Allow).await;
     }
 

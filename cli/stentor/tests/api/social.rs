@@ -284,7 +284,6 @@ async fn the_backend_keeps_its_profile_fields(app: &App) {
 async fn users_are_reached_only_as_blocks_and_the_policy_allow() {
     let cluster = Processes::up(1, 4);
     let app = App { channel: cluster.channel("gateway-1"), cluster };
-    until("apply level 5", async || app.try_call("ann", "Users/ListContacts", json!({})).await.is_ok()).await;
     a_blocked_user_does_not_reach_the_blocker(&app).await;
     a_block_stops_signals_that_were_allowed(&app).await;
     devices_hear_of_contacts_and_an_erasure_ends_them(&app).await;

@@ -39,8 +39,7 @@ impl Phone {
         if method.starts_with("Calls/") || method.starts_with("Conversations/") || method.starts_with("Messages/") {
             request["conversation"] = json!(self.conversation);
         }
-        let is_transient =
-            |reason: &String| ["NOT_BUILT", "UNAVAILABLE", "OUTCOME_UNKNOWN", "UNAUTHENTICATED"].contains(&&**reason);
+        let is_transient = |reason: &String| ["UNAVAILABLE", "OUTCOME_UNKNOWN", "UNAUTHENTICATED"].contains(&&**reason);
         let deadline = Instant::now() + DEADLINE;
         loop {
             let answer = Box::pin(self.way.call(method, &request)).await;

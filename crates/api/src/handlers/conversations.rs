@@ -43,7 +43,6 @@ impl Handlers {
         self.check_added(claims, "participants", &request.participants).await?;
         let setup = self.prepare_create(claims, &conversation, &request).await?;
         let admissions = self.admit_participants(claims, &conversation, &request).await?;
-        // Without the policy, a plain creation needs no newer apply level.
         let mode = Some(self.encryption_mode(&claims.app))
             .filter(|&mode| request.encrypted || mode == EncryptionMode::Require);
         let create = Create {
@@ -231,7 +230,7 @@ pub(super) fn is_gone(refusal: &Refusal) -> bool {
 
 fn as_listed(shown: Conversation, read: u64) -> Conversation {
     let unread = match shown.newest_ms {
-        // A broker of the first release counts nothing.
+        // The broker has counted nothing.
         0 => shown.head.saturating_sub(read.max(shown.since_seq.saturating_sub(1))),
         _ => shown.unread,
     };

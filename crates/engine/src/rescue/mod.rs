@@ -12,7 +12,7 @@ use stentor_proto::{
     internal::Fence,
 };
 
-/// The apply level of a rescue's entries.
+/// The apply level that adds rescues.
 pub const SINCE: ApplyLevel = ApplyLevel(5);
 
 /// Lost entries of the meta shard may have assigned so many further incarnations.

@@ -95,7 +95,6 @@ impl Handlers {
     ) -> Result<Option<ConversationView>, Refusal> {
         let page = ListRequest { limit: 1, ..ListRequest::default() };
         let list = self.own_list(claims, page, conversation.as_str()).await?.conversations;
-        // A broker of the first release ignores `only` and returns another one.
         Ok(list.into_iter().find(|it| it.conversation == conversation.as_str()).and_then(|listed| listed.view))
     }
 }

@@ -101,8 +101,10 @@ impl State {
             },
             // Nobody here blocks anybody.
             lookup::What::Social(_) => lookup_done::Result::Social(Box::default()),
-            // Users who are unknown here have no devices.
-            lookup::What::Query(query) if query.method == "/stentor.v1.Users/ListDevices" => {
+            // Users have no devices here, and block nobody.
+            lookup::What::Query(query)
+                if ["/ListDevices", "/ListBlocked"].iter().any(|it| query.method.ends_with(it)) =>
+            {
                 lookup_done::Result::Query(Default::default())
             }
             // Echoes a request, to show what has arrived.

@@ -90,7 +90,7 @@ impl Handlers {
         self.read_updates(app, bot, (after, false), limit, wait).await
     }
 
-    /// Confirms the updates above `after`, up to `upto`. Unless `after` is 0, it needs apply level 6.
+    /// Confirms the updates above `after`, up to `upto`.
     pub async fn confirm_updates(&self, app: &AppId, bot: &Bot, mut after: u64, upto: u64) -> Result<(), Refusal> {
         let claims = claims_of(app, &bot.user)?;
         if after == 0 {

@@ -1,4 +1,4 @@
-//! Reads the mappings to [short ids](stentor_engine::bot::short_ids). Below apply level 6, each id maps to itself.
+//! Reads the mappings to [short ids](stentor_engine::bot::short_ids).
 
 use stentor_engine::bot::short_ids::{MessageIds, UpdateIds};
 use stentor_proto::{
