@@ -11,9 +11,10 @@ if [ ! -x "$cache/$release" ]; then
   echo "Building the release $release once into $cache" >&2
   rm -rf "$cache/source" && mkdir -p "$cache/source"
   git archive "$release" | tar -xm -C "$cache/source"
-  (cd "$cache/source" && CARGO_TARGET_DIR="$cache/target" CARGO_PROFILE_DEV_OPT_LEVEL=0 CARGO_INCREMENTAL=0 \
-    cargo build --locked -p stentor-cli --bin stentor)
-  mv "$cache/target/debug/stentor" "$cache/$release"
-  rm -rf "$cache/source" "$cache/target"
+  # It shares the libraries of this checkout's build, whose binary the next cargo command restores.
+  mapfile -t unoptimized < <(sed -n 's/^name = "\(stentor-.*\)"$/--config=profile.dev.package.\1.opt-level=0/p' "$cache/source/Cargo.lock")
+  (cd "$cache/source" && CARGO_INCREMENTAL=0 cargo build --locked -p stentor-dev-features -p stentor-cli --bin stentor "${unoptimized[@]}")
+  mv "$CARGO_TARGET_DIR/debug/stentor" "$cache/$release"
+  rm -rf "$cache/source"
 fi
 STENTOR_RELEASED="$cache/$release" exec scripts/cargo.sh test --test cli upgrade:: -- --ignored --nocapture
