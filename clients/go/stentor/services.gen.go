@@ -95,7 +95,7 @@ func (s ConversationsService) ChangeParticipants(ctx context.Context, request *s
 }
 
 // ListPublic calls Conversations/ListPublic. Lists the public conversations of the caller's app. Refused with MALFORMED
-// (`after` is invalid, or `prefix` is longer than an id), and with NOT_BUILT below apply level 5.
+// (`after` is invalid, or `prefix` is longer than an id).
 func (s ConversationsService) ListPublic(ctx context.Context, request *stentorv1.ListPublicRequest) (*stentorv1.ListPublicResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Conversations/ListPublic", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListPublicResponse))
 }
@@ -342,8 +342,7 @@ func (s MessagesService) Send(ctx context.Context, request *stentorv1.Send) (*st
 }
 
 // SendBatch calls Messages/SendBatch. Sends many messages, in order within each conversation. Needs an admin token. A
-// batch has 1 to 500 items (MALFORMED) and is not atomic. It is refused with ADMIN_ONLY for a user's token, and with
-// NOT_BUILT below apply level 5.
+// batch has 1 to 500 items (MALFORMED) and is not atomic. It is refused with ADMIN_ONLY for a user's token.
 func (s MessagesService) SendBatch(ctx context.Context, request *stentorv1.SendBatchRequest) (*stentorv1.BatchResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Messages/SendBatch", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.BatchResponse))
 }
@@ -399,8 +398,7 @@ func (s MessagesService) Pin(ctx context.Context, request *stentorv1.PinRequest)
 }
 
 // ListPins calls Messages/ListPins. Lists all pins, including those of messages that are hidden from the caller.
-// Allowed for admins, owners and both users of a direct conversation (PERMISSION_DENIED). Refused with NOT_BUILT below
-// apply level 5.
+// Allowed for admins, owners and both users of a direct conversation (PERMISSION_DENIED).
 func (s MessagesService) ListPins(ctx context.Context, request *stentorv1.ListPinsRequest) (*stentorv1.ListPinsResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Messages/ListPins", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListPinsResponse))
 }
@@ -418,9 +416,8 @@ func (s MessagesService) EndPoll(ctx context.Context, request *stentorv1.EndPoll
 }
 
 // ListReactions calls Messages/ListReactions. Lists who reacted to an event, and who voted for what if it is a poll.
-// Refused with UNKNOWN_EVENT for an event that the caller may not see or that is deleted, with MALFORMED for a bad
-// `after` or for both filters at once, and with NOT_BUILT below apply level 5. Only admin tokens get the votes of an
-// anonymous poll.
+// Refused with UNKNOWN_EVENT for an event that the caller may not see or that is deleted, and with MALFORMED for a bad
+// `after` or for both filters at once. Only admin tokens get the votes of an anonymous poll.
 func (s MessagesService) ListReactions(ctx context.Context, request *stentorv1.ListReactionsRequest) (*stentorv1.ListReactionsResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Messages/ListReactions", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListReactionsResponse))
 }
@@ -520,16 +517,15 @@ func (s UsersService) RemoveDevice(ctx context.Context, request *stentorv1.Remov
 }
 
 // SignOut calls Users/SignOut. Revokes one of the caller's own tokens, and ends the connections, streams and file
-// addresses that came from it. Refused with MALFORMED (`token` is not a token of the caller), TOO_MANY_SIGN_OUTS or
-// NOT_BUILT. A token that is expired or revoked already is no error. If the call itself carries `token`, its repeat
-// gets TOKEN_REVOKED.
+// addresses that came from it. Refused with MALFORMED (`token` is not a token of the caller). A token that is expired
+// or revoked already is no error. If the call itself carries `token`, its repeat gets TOKEN_REVOKED.
 func (s UsersService) SignOut(ctx context.Context, request *stentorv1.SignOutRequest) (*stentorv1.SignOutResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Users/SignOut", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.SignOutResponse))
 }
 
 // CreateSignInCode calls Users/CreateSignInCode. Returns a one-time code that stands for one of the caller's own
-// tokens, for a link to the chat or the console. Refused with MALFORMED (`token` is not a valid token of the caller),
-// BAD_TIME or NOT_BUILT. A user has up to 16 codes; a further one replaces the oldest.
+// tokens, for a link to the chat or the console. Refused with MALFORMED (`token` is not a valid token of the caller) or
+// BAD_TIME. A user has up to 16 codes; a further one replaces the oldest.
 func (s UsersService) CreateSignInCode(ctx context.Context, request *stentorv1.CreateSignInCodeRequest) (*stentorv1.CreateSignInCodeResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Users/CreateSignInCode", stentorv1.Retry_RETRY_KEYED, request, new(stentorv1.CreateSignInCodeResponse))
 }
@@ -537,9 +533,9 @@ func (s UsersService) CreateSignInCode(ctx context.Context, request *stentorv1.C
 // CreateDevicePassword calls Users/CreateDevicePassword. Creates a device with a password, for an XMPP client, or
 // replaces the password of such a device. Only this response has the password. A repeat replaces it, so the last
 // response counts. Refused with PERMISSION_DENIED (an admin acts as the user, or the policy allows no such device),
-// ALREADY_EXISTS (the device signs in with tokens), TOO_MANY_PASSWORDS, DEVICE_SIGNED_OUT or NOT_BUILT. Guests and bots
-// cannot create one. The device has the kind of the caller's token, or else `xmpp`, and `Policy.devices_per_kind`
-// applies. An expired password counts towards the limit until its device is removed.
+// ALREADY_EXISTS (the device signs in with tokens), TOO_MANY_PASSWORDS or DEVICE_SIGNED_OUT. Guests and bots cannot
+// create one. The device has the kind of the caller's token, or else `xmpp`, and `Policy.devices_per_kind` applies. An
+// expired password counts towards the limit until its device is removed.
 func (s UsersService) CreateDevicePassword(ctx context.Context, request *stentorv1.CreateDevicePasswordRequest) (*stentorv1.CreateDevicePasswordResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Users/CreateDevicePassword", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.CreateDevicePasswordResponse))
 }
@@ -558,9 +554,8 @@ func (s UsersService) GetProfiles(ctx context.Context, request *stentorv1.GetPro
 
 // WatchProfiles calls Users/WatchProfiles. Returns profiles, and sends ProfilesChanged when one of them changes. Needs
 // a device's connection (MALFORMED). Adds users to those that the connection watches. It keeps the 1,000 that were
-// named last, until it ends: repeat the call after a reconnect. Refused with TOO_MANY_PARTICIPANTS above 100 users, and
-// with NOT_BUILT below apply level 5. Notices come at most every 500 ms, and not for changes of
-// `Policy.backend_only_fields` alone.
+// named last, until it ends: repeat the call after a reconnect. Refused with TOO_MANY_PARTICIPANTS above 100 users.
+// Notices come at most every 500 ms, and not for changes of `Policy.backend_only_fields` alone.
 func (s UsersService) WatchProfiles(ctx context.Context, request *stentorv1.WatchProfilesRequest) (*stentorv1.WatchProfilesResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Users/WatchProfiles", stentorv1.Retry_RETRY_READ, request, new(stentorv1.WatchProfilesResponse))
 }
@@ -574,9 +569,9 @@ func (s UsersService) RenewToken(ctx context.Context, request *stentorv1.RenewTo
 }
 
 // Search calls Users/Search. Searches the directory: finds users of the caller's app by name or id. The directory has
-// the users who have a profile or have signed in, except suspended ones. Refused with DIRECTORY_OFF, MALFORMED, or
-// NOT_BUILT below apply level 5. Guests and erased users are not found, and blocks have no effect. A query of 1 or 2
-// letters matches an id only at its beginning. If `@name` is in `Policy.backend_only_fields`, users search ids only.
+// the users who have a profile or have signed in, except suspended ones. Refused with DIRECTORY_OFF or MALFORMED.
+// Guests and erased users are not found, and blocks have no effect. A query of 1 or 2 letters matches an id only at its
+// beginning. If `@name` is in `Policy.backend_only_fields`, users search ids only.
 func (s UsersService) Search(ctx context.Context, request *stentorv1.SearchUsersRequest) (*stentorv1.SearchUsersResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Users/Search", stentorv1.Retry_RETRY_READ, request, new(stentorv1.SearchUsersResponse))
 }
@@ -592,8 +587,8 @@ func (s UsersService) SearchAll(ctx context.Context, request *stentorv1.SearchUs
 }
 
 // SetAvatar calls Users/SetAvatar. Stores or removes a user's picture. Sets the profile's `picture` to `avatar:<hash>`.
-// Any other change of `picture` removes the image. Refused as UpdateProfile is, with BAD_AVATAR, or with NOT_BUILT
-// below apply level 5. Backups have the image, and exports do not.
+// Any other change of `picture` removes the image. Refused as UpdateProfile is, or with BAD_AVATAR. Backups have the
+// image, and exports do not.
 func (s UsersService) SetAvatar(ctx context.Context, request *stentorv1.SetUserAvatarRequest) (*stentorv1.SetAvatarResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Users/SetAvatar", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.SetAvatarResponse))
 }
@@ -791,8 +786,7 @@ func (s AdminService) RemoveAppPages(ctx context.Context, request *stentorv1.Rem
 }
 
 // FreezeApp calls Admin/FreezeApp. Stops or resumes an app's writes. A backup that begins after the response has every
-// acknowledged message. Refused with NOT_BUILT below apply level 6, OPERATOR_ONLY, WRONG_APP, or WRONG_VERSION (256
-// apps are frozen).
+// acknowledged message. Refused with OPERATOR_ONLY, WRONG_APP, or WRONG_VERSION (256 apps are frozen).
 func (s AdminService) FreezeApp(ctx context.Context, request *stentorv1.FreezeAppRequest) (*stentorv1.FreezeAppResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/FreezeApp", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.FreezeAppResponse))
 }
@@ -822,7 +816,7 @@ func (s AdminService) MoveReplica(ctx context.Context, request *stentorv1.MoveRe
 
 // SplitShard calls Admin/SplitShard. Starts to divide a shard's slots between the shard and a new child. No data is
 // copied. A split cannot be undone. Refused with UNKNOWN_SHARD, CANNOT_SPLIT, MOVE_UNDER_WAY (the shard is moving or
-// has no leader), WRONG_VERSION (another `end_slot`), or NOT_BUILT (a node runs an older release).
+// has no leader), or WRONG_VERSION (another `end_slot`).
 func (s AdminService) SplitShard(ctx context.Context, request *stentorv1.SplitShardRequest) (*stentorv1.SplitShardResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/SplitShard", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.SplitShardResponse))
 }
@@ -833,7 +827,7 @@ func (s AdminService) GetAutoSplit(ctx context.Context, request *stentorv1.GetAu
 }
 
 // SetAutoSplit calls Admin/SetAutoSplit. Switches automatic splits on or off or changes their thresholds, and returns
-// the result. An unset field stays as it is. Refused with NOT_BUILT below apply level 5.
+// the result. An unset field stays as it is.
 func (s AdminService) SetAutoSplit(ctx context.Context, request *stentorv1.SetAutoSplitRequest) (*stentorv1.AutoSplit, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/SetAutoSplit", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.AutoSplit))
 }
@@ -844,23 +838,20 @@ func (s AdminService) ChangeBroker(ctx context.Context, request *stentorv1.Chang
 }
 
 // SetRegions calls Admin/SetRegions. Changes the regions that leaders prefer, or the standby region. The replicas
-// follow in the background, without loss. An unset field is unchanged. Refused with TOO_FEW_BROKERS, MALFORMED, or
-// NOT_BUILT before apply level 6.
+// follow in the background, without loss. An unset field is unchanged. Refused with TOO_FEW_BROKERS or MALFORMED.
 func (s AdminService) SetRegions(ctx context.Context, request *stentorv1.SetRegionsRequest) (*stentorv1.SetRegionsResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/SetRegions", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.SetRegionsResponse))
 }
 
 // Rescue calls Admin/Rescue. Plans or performs the recovery of shards that have lost their majority for good. Works
 // without any leader. Refused with BROKER_IN_USE (a broker in `confirm_lost` still answers), UNKNOWN_BROKER, MALFORMED
-// (`confirm_lost` lacks a lost broker), TOO_FEW_BROKERS (a shard has no surviving replica), or UNSUPPORTED_VERSION (a
-// survivor runs an older release).
+// (`confirm_lost` lacks a lost broker), or TOO_FEW_BROKERS (a shard has no surviving replica).
 func (s AdminService) Rescue(ctx context.Context, request *stentorv1.RescueRequest) (*stentorv1.RescueResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/Rescue", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.RescueResponse))
 }
 
 // AppendImported calls Admin/AppendImported. Adds one event of a repeated import to a conversation. Refused with
-// WRONG_VERSION if an import has added one since the caller read the history, as on a retry. Needs apply level 6
-// (NOT_BUILT).
+// WRONG_VERSION if an import has added one since the caller read the history, as on a retry.
 func (s AdminService) AppendImported(ctx context.Context, request *stentorv1.AppendImportedRequest) (*stentorv1.AppendImportedResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/AppendImported", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.AppendImportedResponse))
 }
@@ -877,7 +868,7 @@ func (s AdminService) NoteBackup(ctx context.Context, request *stentorv1.NoteBac
 }
 
 // GetBackupState calls Admin/GetBackupState. Returns the settings of all apps and the cluster's lineage from the
-// responding broker. Works without a leader. Brokers of 0.3.0 ignore all fields.
+// responding broker. Works without a leader.
 func (s AdminService) GetBackupState(ctx context.Context, request *stentorv1.GetBackupStateRequest) (*stentorv1.GetBackupStateResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/GetBackupState", stentorv1.Retry_RETRY_READ, request, new(stentorv1.GetBackupStateResponse))
 }
@@ -893,16 +884,14 @@ func (s AdminService) GetBackupStateAll(ctx context.Context, request *stentorv1.
 }
 
 // SetRestoreState calls Admin/SetRestoreState. Starts or ends the restore of a cluster or an app. Timers, list updates
-// and retention wait in between. Refused with NOT_BUILT below apply level 5, and with ALREADY_EXISTS for a start in a
-// cluster that has conversations.
+// and retention wait in between. Refused with ALREADY_EXISTS for a start in a cluster that has conversations.
 func (s AdminService) SetRestoreState(ctx context.Context, request *stentorv1.SetRestoreStateRequest) (*stentorv1.SetRestoreStateResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/SetRestoreState", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.SetRestoreStateResponse))
 }
 
 // RestoreSettings calls Admin/RestoreSettings. Adds an app's signing keys, retention, revocations, configuration and
-// suspensions from a backup. Refused with MALFORMED (more than 256 revocations or suspensions, or a bad key), BAD_ID,
-// BAD_TIME, TOO_MANY_REVOCATIONS or TOO_MANY_SUSPENSIONS. Outside a restore, another existing app is refused with
-// WRONG_APP, unless the caller is the operator.
+// suspensions from a backup. Refused with MALFORMED (more than 256 revocations or suspensions, or a bad key), BAD_ID or
+// BAD_TIME. Outside a restore, another existing app is refused with WRONG_APP, unless the caller is the operator.
 func (s AdminService) RestoreSettings(ctx context.Context, request *stentorv1.RestoreSettingsRequest) (*stentorv1.RestoreSettingsResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/RestoreSettings", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.RestoreSettingsResponse))
 }
@@ -920,8 +909,7 @@ func (s AdminService) Retention(ctx context.Context, request *stentorv1.Retentio
 }
 
 // EraseUser calls Admin/EraseUser. Erases a user of the caller's app and everything they wrote. Each call does about a
-// second of the work. Refused with BAD_ID, TOO_MANY_REVOCATIONS, or MALFORMED (the user is the caller, or `after` is
-// invalid).
+// second of the work. Refused with BAD_ID or MALFORMED (the user is the caller, or `after` is invalid).
 func (s AdminService) EraseUser(ctx context.Context, request *stentorv1.EraseUserRequest) (*stentorv1.EraseUserResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/EraseUser", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.EraseUserResponse))
 }
@@ -980,14 +968,13 @@ func (s AdminService) GetSafeguards(ctx context.Context, request *stentorv1.GetS
 }
 
 // SetSafeguards calls Admin/SetSafeguards. Turns safeguards on or off, and returns the result. All nodes follow it
-// within 5 s. An unset field stays as it is. Refused with NO_OPERATOR, and with NOT_BUILT below apply level 5.
+// within 5 s. An unset field stays as it is. Refused with NO_OPERATOR.
 func (s AdminService) SetSafeguards(ctx context.Context, request *stentorv1.SetSafeguardsRequest) (*stentorv1.Safeguards, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/SetSafeguards", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.Safeguards))
 }
 
 // SuspendUser calls Admin/SuspendUser. Refuses all tokens of a user of the caller's app and ends the user's
-// connections, or lifts that. The data stays. Refused with BAD_ID, BAD_TIME, TOO_MANY_SUSPENSIONS, MALFORMED (the user
-// is the caller), and with NOT_BUILT below apply level 5.
+// connections, or lifts that. The data stays. Refused with BAD_ID, BAD_TIME, or MALFORMED (the user is the caller).
 func (s AdminService) SuspendUser(ctx context.Context, request *stentorv1.SuspendUserRequest) (*stentorv1.SuspendUserResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/SuspendUser", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.SuspendUserResponse))
 }
@@ -1009,7 +996,7 @@ func (s AdminService) ListSuspensionsAll(ctx context.Context, request *stentorv1
 
 // ListUsers calls Admin/ListUsers. Lists the users of the caller's app with their profiles, from their first
 // connection, membership or profile change until their erasure. A prefix search reads all users of the app. Refused
-// with MALFORMED, and with NOT_BUILT below apply level 5.
+// with MALFORMED.
 func (s AdminService) ListUsers(ctx context.Context, request *stentorv1.ListUsersRequest) (*stentorv1.ListUsersResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/ListUsers", stentorv1.Retry_RETRY_READ, request, new(stentorv1.ListUsersResponse))
 }
@@ -1081,8 +1068,7 @@ func (s AdminService) SetAuditRetention(ctx context.Context, request *stentorv1.
 	return call(ctx, s.client, "/stentor.v1.Admin/SetAuditRetention", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.SetAuditRetentionResponse))
 }
 
-// GetHold calls Admin/GetHold. Returns whether a conversation is under a legal hold. Refused with NOT_BUILT below apply
-// level 5.
+// GetHold calls Admin/GetHold. Returns whether a conversation is under a legal hold.
 func (s AdminService) GetHold(ctx context.Context, request *stentorv1.GetHoldRequest) (*stentorv1.GetHoldResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/GetHold", stentorv1.Retry_RETRY_READ, request, new(stentorv1.GetHoldResponse))
 }
@@ -1093,8 +1079,7 @@ func (s AdminService) GetAppConfig(ctx context.Context, request *stentorv1.GetAp
 }
 
 // SetAppConfig calls Admin/SetAppConfig. Replaces the sections that are set, and returns the result. All nodes follow
-// it within 5 s. Refused with MALFORMED, with OPERATOR_ONLY for a change of `limits`, and with NOT_BUILT below apply
-// level 5.
+// it within 5 s. Refused with MALFORMED, and with OPERATOR_ONLY for a change of `limits`.
 func (s AdminService) SetAppConfig(ctx context.Context, request *stentorv1.SetAppConfigRequest) (*stentorv1.AppConfig, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/SetAppConfig", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.AppConfig))
 }
@@ -1206,8 +1191,7 @@ func (s AdminService) SetKafkaSink(ctx context.Context, request *stentorv1.SetKa
 	return call(ctx, s.client, "/stentor.v1.Admin/SetKafkaSink", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.SetKafkaSinkResponse))
 }
 
-// GetAppUsage calls Admin/GetAppUsage. Returns the storage that the caller's app uses, and its quota. Refused with
-// NOT_BUILT below apply level 5.
+// GetAppUsage calls Admin/GetAppUsage. Returns the storage that the caller's app uses, and its quota.
 func (s AdminService) GetAppUsage(ctx context.Context, request *stentorv1.GetAppUsageRequest) (*stentorv1.AppUsage, error) {
 	return call(ctx, s.client, "/stentor.v1.Admin/GetAppUsage", stentorv1.Retry_RETRY_READ, request, new(stentorv1.AppUsage))
 }
@@ -1361,7 +1345,7 @@ func (s PushService) GetKey(ctx context.Context, request *stentorv1.GetPushKeyRe
 // Register calls Push/Register. Sets a device's push token. Call it at each start of the app. Refused with
 // BAD_PUSH_TOKEN, ADDRESS_DENIED, BAD_TIME (`time_zone`) or PUSH_NOT_CONFIGURED. A user has up to 16 tokens; a further
 // one replaces the oldest. Without `shared`, it takes the token from another user of the app. The index for that
-// forgets old tokens beyond about a billion per app, or 4 million below apply level 6.
+// forgets old tokens beyond about a billion per app.
 func (s PushService) Register(ctx context.Context, request *stentorv1.RegisterPushRequest) (*stentorv1.PushSettings, error) {
 	return call(ctx, s.client, "/stentor.v1.Push/Register", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.PushSettings))
 }
@@ -1591,8 +1575,7 @@ func (s EncryptionService) GetDeletion(ctx context.Context, request *stentorv1.G
 // ReportMissing calls Encryption/ReportMissing. Reports the messages that the caller's device cannot decrypt, so that
 // they count as neither delivered nor read. The device can read every message up to `upto_seq` that is not in
 // `missing`, so those no longer wait. A missing message above `after_seq` begins to wait, unless another device of the
-// user has received it. This and the next two writes need apply level 6 (NOT_BUILT). Refused with NOT_ENCRYPTED, or
-// MALFORMED above 64 ranges.
+// user has received it. Refused with NOT_ENCRYPTED, or MALFORMED above 64 ranges.
 func (s EncryptionService) ReportMissing(ctx context.Context, request *stentorv1.ReportMissingRequest) (*stentorv1.ReportMissingResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Encryption/ReportMissing", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.ReportMissingResponse))
 }
@@ -1724,8 +1707,8 @@ func (s BotsService) StreamText(ctx context.Context, request *stentorv1.StreamTe
 // AppendText calls Bots/AppendText. Adds a part to an answer that grows. It ends as in StreamText. Connected devices
 // get a signal of type text/vnd.stentor.part. Its body is the offset in decimal digits, a space, the stream's id, a
 // line feed, and the text. The conversation's leader holds the answer in memory until 30 s after its last part. Refused
-// with BODY_TOO_LARGE if the part exceeds 16,000 bytes or the answer the size of a message, with OVERLOADED if the
-// app's answers fill their memory, and with NOT_BUILT below apply level 6.
+// with BODY_TOO_LARGE if the part exceeds 16,000 bytes or the answer the size of a message, and with OVERLOADED if the
+// app's answers fill their memory.
 func (s BotsService) AppendText(ctx context.Context, request *stentorv1.AppendTextRequest) (*stentorv1.AppendTextResponse, error) {
 	return call(ctx, s.client, "/stentor.v1.Bots/AppendText", stentorv1.Retry_RETRY_IDEMPOTENT, request, new(stentorv1.AppendTextResponse))
 }

@@ -123,8 +123,8 @@ type BackupStatePart int32
 const (
 	BackupStatePart_BACKUP_STATE_PART_UNSPECIFIED BackupStatePart = 0 // everything; refused with UNSUPPORTED_VERSION if it is too large for one response
 	BackupStatePart_BACKUP_STATE_PART_CLUSTER     BackupStatePart = 1 // no `apps`
-	BackupStatePart_BACKUP_STATE_PART_SETTINGS    BackupStatePart = 2 // a page of apps, with the revocations and suspensions from before apply level 6
-	BackupStatePart_BACKUP_STATE_PART_ACCESS      BackupStatePart = 3 // a page of the other revocations and suspensions; read it after the settings
+	BackupStatePart_BACKUP_STATE_PART_SETTINGS    BackupStatePart = 2 // a page of apps, with the revocations and suspensions that are stored per app
+	BackupStatePart_BACKUP_STATE_PART_ACCESS      BackupStatePart = 3 // a page of those that are stored per user; read it after the settings
 )
 
 // Enum value maps for BackupStatePart.
@@ -1433,8 +1433,8 @@ func (*SendAnswer_Sent) isSendAnswer_Answer() {}
 
 func (*SendAnswer_Refused) isSendAnswer_Answer() {}
 
-// Refused with UNKNOWN_EVENT for an event that the caller may not see or that is deleted, with MALFORMED for a bad `after`
-// or for both filters at once, and with NOT_BUILT below apply level 5. Only admin tokens get the votes of an anonymous poll.
+// Refused with UNKNOWN_EVENT for an event that the caller may not see or that is deleted, and with MALFORMED for a bad
+// `after` or for both filters at once. Only admin tokens get the votes of an anonymous poll.
 type ListReactionsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
@@ -2052,7 +2052,7 @@ func (x *Device) GetPasswordExpiresMs() uint64 {
 }
 
 // Refused with PERMISSION_DENIED (an admin acts as the user, or the policy allows no such device), ALREADY_EXISTS (the
-// device signs in with tokens), TOO_MANY_PASSWORDS, DEVICE_SIGNED_OUT or NOT_BUILT. Guests and bots cannot create one.
+// device signs in with tokens), TOO_MANY_PASSWORDS or DEVICE_SIGNED_OUT. Guests and bots cannot create one.
 // The device has the kind of the caller's token, or else `xmpp`, and `Policy.devices_per_kind` applies. An expired
 // password counts towards the limit until its device is removed.
 type CreateDevicePasswordRequest struct {
@@ -2158,7 +2158,7 @@ type RemoveDeviceRequest struct {
 	Device       string                 `protobuf:"bytes,2,opt,name=device,proto3" json:"device,omitempty"`
 	AllowMissing bool                   `protobuf:"varint,3,opt,name=allow_missing,json=allowMissing,proto3" json:"allow_missing,omitempty"` // succeed if the device is already gone, as it is for a repeat of this call
 	// Also revoke the tokens that were issued for this device so far, and the user's tokens that name no device. The caller's own
-	// can be among them. Refused with NOT_BUILT before apply level 6.
+	// can be among them.
 	RevokeTokens  bool `protobuf:"varint,4,opt,name=revoke_tokens,json=revokeTokens,proto3" json:"revoke_tokens,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2562,7 +2562,7 @@ type FindConversationsRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Prefix string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"` // conversation id prefix
 	// Only those whose details have all of these custom fields with exactly these values; at most 8 (MALFORMED). An index
-	// finds them. Refused with NOT_BUILT below apply level 6. The rarest value bounds the cost.
+	// finds them. The rarest value bounds the cost.
 	Fields        map[string]string `protobuf:"bytes,730,rep,name=fields,proto3" json:"fields,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	WithFields    bool              `protobuf:"varint,731,opt,name=with_fields,json=withFields,proto3" json:"with_fields,omitempty"`       // the details also have their custom fields
 	After         string            `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`                                      // `next` of the previous page
@@ -3330,7 +3330,7 @@ func (x *RetentionResponse) GetRetentionMs() uint64 {
 	return 0
 }
 
-// Refused with BAD_ID, TOO_MANY_REVOCATIONS, or MALFORMED (the user is the caller, or `after` is invalid).
+// Refused with BAD_ID or MALFORMED (the user is the caller, or `after` is invalid).
 type EraseUserRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
@@ -3482,12 +3482,12 @@ type ReadShardRequest struct {
 	Users       bool                   `protobuf:"varint,2,opt,name=users,proto3" json:"users,omitempty"`
 	Since       []byte                 `protobuf:"bytes,75,opt,name=since,proto3" json:"since,omitempty"`                                  // `position` of an earlier response: ask only for what has changed since
 	Whole       [][]byte               `protobuf:"bytes,76,rep,name=whole,proto3" json:"whole,omitempty"`                                  // with `since`: up to 1,024 key prefixes whose rows are sent even if unchanged
-	WithLedgers bool                   `protobuf:"varint,440,opt,name=with_ledgers,json=withLedgers,proto3" json:"with_ledgers,omitempty"` // also reports and audit records, which 0.2.0 cannot read; needed with `since`
+	WithLedgers bool                   `protobuf:"varint,440,opt,name=with_ledgers,json=withLedgers,proto3" json:"with_ledgers,omitempty"` // set it: otherwise a broker may leave out reports and audit records, and ignore `since`
 	// The end of the shard's slots as the caller knows it. Another end is refused with WRONG_SHARD. Without it, a shard that
 	// has been split is refused with UNSUPPORTED_VERSION.
 	EndSlot       uint32 `protobuf:"varint,460,opt,name=end_slot,json=endSlot,proto3" json:"end_slot,omitempty"`
-	App           string `protobuf:"bytes,640,opt,name=app,proto3" json:"app,omitempty"`     // only this app's rows; brokers of 0.3.0 ignore it
-	After         []byte `protobuf:"bytes,641,opt,name=after,proto3" json:"after,omitempty"` // without `since`: only the rows after this key; brokers of 0.3.0 ignore it
+	App           string `protobuf:"bytes,640,opt,name=app,proto3" json:"app,omitempty"`     // only this app's rows
+	After         []byte `protobuf:"bytes,641,opt,name=after,proto3" json:"after,omitempty"` // without `since`: only the rows after this key
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4046,7 +4046,7 @@ func (x *AppendImportedResponse) GetSeq() uint64 {
 type NoteBackupRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	BegunMs       uint64                 `protobuf:"varint,1,opt,name=begun_ms,json=begunMs,proto3" json:"begun_ms,omitempty"`
-	Lineage       *BackupLineage         `protobuf:"bytes,75,opt,name=lineage,proto3" json:"lineage,omitempty"` // kept if the cluster has none yet; ignored below apply level 5
+	Lineage       *BackupLineage         `protobuf:"bytes,75,opt,name=lineage,proto3" json:"lineage,omitempty"` // kept if the cluster has none yet
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4192,7 +4192,6 @@ func (x *BackupLineage) GetInheritedMs() uint64 {
 	return 0
 }
 
-// Brokers of 0.3.0 ignore all fields.
 type GetBackupStateRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Part          BackupStatePart        `protobuf:"varint,1,opt,name=part,proto3,enum=stentor.v1.BackupStatePart" json:"part,omitempty"`
@@ -4256,7 +4255,7 @@ func (x *GetBackupStateRequest) GetAfter() []byte {
 type GetBackupStateResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Apps          []*AppSettings         `protobuf:"bytes,1,rep,name=apps,proto3" json:"apps,omitempty"`
-	Lineage       *BackupLineage         `protobuf:"bytes,2,opt,name=lineage,proto3" json:"lineage,omitempty"`       // unset before the first backup or restore at apply level 5
+	Lineage       *BackupLineage         `protobuf:"bytes,2,opt,name=lineage,proto3" json:"lineage,omitempty"`       // unset before the first backup or restore
 	Restoring     uint64                 `protobuf:"fixed64,3,opt,name=restoring,proto3" json:"restoring,omitempty"` // the `source` of an unfinished restore; 0: none
 	Safeguards    *Safeguards            `protobuf:"bytes,110,opt,name=safeguards,proto3" json:"safeguards,omitempty"`
 	Next          []byte                 `protobuf:"bytes,640,opt,name=next,proto3" json:"next,omitempty"`                                        // empty: this is the last page
@@ -4566,13 +4565,13 @@ func (x *Revocation) GetUntilMs() uint64 {
 	return 0
 }
 
-// Refused with NOT_BUILT below apply level 5, and with ALREADY_EXISTS for a start in a cluster that has conversations.
+// Refused with ALREADY_EXISTS for a start in a cluster that has conversations.
 type SetRestoreStateRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Source   uint64                 `protobuf:"fixed64,1,opt,name=source,proto3" json:"source,omitempty"`                    // identifies the backup; 0 ends the restore
 	Lineage  *BackupLineage         `protobuf:"bytes,2,opt,name=lineage,proto3" json:"lineage,omitempty"`                    // if set, replaces the cluster's
 	SkipSeqs bool                   `protobuf:"varint,3,opt,name=skip_seqs,json=skipSeqs,proto3" json:"skip_seqs,omitempty"` // all shards first skip the seqs that any cluster can have assigned by now
-	// The call concerns only this app, and `lineage` is ignored. Check for apply level 6 first: brokers of 0.3.0 ignore it.
+	// The call concerns only this app, and `lineage` is ignored.
 	App           string `protobuf:"bytes,640,opt,name=app,proto3" json:"app,omitempty"`
 	SkipConsumers bool   `protobuf:"varint,641,opt,name=skip_consumers,json=skipConsumers,proto3" json:"skip_consumers,omitempty"` // the end opens no feed consumers, since an end for each app has opened them
 	unknownFields protoimpl.UnknownFields
@@ -4680,9 +4679,8 @@ func (*SetRestoreStateResponse) Descriptor() ([]byte, []int) {
 	return file_stentor_v1_api_proto_rawDescGZIP(), []int{52}
 }
 
-// Refused with MALFORMED (more than 256 revocations or suspensions, or a bad key), BAD_ID, BAD_TIME,
-// TOO_MANY_REVOCATIONS or TOO_MANY_SUSPENSIONS. Outside a restore, another existing app is refused with WRONG_APP,
-// unless the caller is the operator.
+// Refused with MALFORMED (more than 256 revocations or suspensions, or a bad key), BAD_ID or BAD_TIME.
+// Outside a restore, another existing app is refused with WRONG_APP, unless the caller is the operator.
 type RestoreSettingsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Settings      *AppSettings           `protobuf:"bytes,1,opt,name=settings,proto3" json:"settings,omitempty"`
@@ -5049,8 +5047,8 @@ func (*MoveReplicaResponse) Descriptor() ([]byte, []int) {
 	return file_stentor_v1_api_proto_rawDescGZIP(), []int{59}
 }
 
-// Refused with UNKNOWN_SHARD, CANNOT_SPLIT, MOVE_UNDER_WAY (the shard is moving or has no leader), WRONG_VERSION
-// (another `end_slot`), or NOT_BUILT (a node runs an older release).
+// Refused with UNKNOWN_SHARD, CANNOT_SPLIT, MOVE_UNDER_WAY (the shard is moving or has no leader), or WRONG_VERSION
+// (another `end_slot`).
 type SplitShardRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Shard         uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
@@ -5361,7 +5359,7 @@ func (*GetAutoSplitRequest) Descriptor() ([]byte, []int) {
 	return file_stentor_v1_api_proto_rawDescGZIP(), []int{64}
 }
 
-// An unset field stays as it is. Refused with NOT_BUILT below apply level 5.
+// An unset field stays as it is.
 type SetAutoSplitRequest struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Enabled         *bool                  `protobuf:"varint,1,opt,name=enabled,proto3,oneof" json:"enabled,omitempty"`
@@ -5595,7 +5593,7 @@ func (x *Regions) GetStandby() string {
 	return ""
 }
 
-// An unset field is unchanged. Refused with TOO_FEW_BROKERS, MALFORMED, or NOT_BUILT before apply level 6.
+// An unset field is unchanged. Refused with TOO_FEW_BROKERS or MALFORMED.
 type SetRegionsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Leaders       *RegionList            `protobuf:"bytes,1,opt,name=leaders,proto3" json:"leaders,omitempty"`
@@ -5729,7 +5727,7 @@ func (*SetRegionsResponse) Descriptor() ([]byte, []int) {
 }
 
 // Refused with BROKER_IN_USE (a broker in `confirm_lost` still answers), UNKNOWN_BROKER, MALFORMED (`confirm_lost` lacks a
-// lost broker), TOO_FEW_BROKERS (a shard has no surviving replica), or UNSUPPORTED_VERSION (a survivor runs an older release).
+// lost broker), or TOO_FEW_BROKERS (a shard has no surviving replica).
 type RescueRequest struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
 	ConfirmLost        []string               `protobuf:"bytes,1,rep,name=confirm_lost,json=confirmLost,proto3" json:"confirm_lost,omitempty"`                         // the names of all lost brokers; empty: only return the plan
@@ -5796,7 +5794,7 @@ type RescueResponse struct {
 	Lost          []string               `protobuf:"bytes,1,rep,name=lost,proto3" json:"lost,omitempty"`                                   // brokers whose data directories are fenced; empty: there is nothing to rescue
 	Shards        []*RescuedShard        `protobuf:"bytes,2,rep,name=shards,proto3" json:"shards,omitempty"`                               // the shards without a majority
 	Done          bool                   `protobuf:"varint,3,opt,name=done,proto3" json:"done,omitempty"`                                  // false: nothing was changed
-	EndsUpgrade   bool                   `protobuf:"varint,4,opt,name=ends_upgrade,json=endsUpgrade,proto3" json:"ends_upgrade,omitempty"` // the apply level rises, so that the previous release cannot return
+	EndsUpgrade   bool                   `protobuf:"varint,4,opt,name=ends_upgrade,json=endsUpgrade,proto3" json:"ends_upgrade,omitempty"` // always false
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6395,7 +6393,7 @@ func (*PutAppResponse) Descriptor() ([]byte, []int) {
 	return file_stentor_v1_api_proto_rawDescGZIP(), []int{83}
 }
 
-// Refused with NOT_BUILT below apply level 6, OPERATOR_ONLY, WRONG_APP, or WRONG_VERSION (256 apps are frozen).
+// Refused with OPERATOR_ONLY, WRONG_APP, or WRONG_VERSION (256 apps are frozen).
 type FreezeAppRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	App           string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
@@ -6891,7 +6889,7 @@ type NodeStatus struct {
 	Version       string                 `protobuf:"bytes,8,opt,name=version,proto3" json:"version,omitempty"`
 	Connections   uint32                 `protobuf:"varint,9,opt,name=connections,proto3" json:"connections,omitempty"`
 	Draining      bool                   `protobuf:"varint,10,opt,name=draining,proto3" json:"draining,omitempty"`                      // from gossip
-	Disk          *DiskStatus            `protobuf:"bytes,85,opt,name=disk,proto3" json:"disk,omitempty"`                               // of a broker that responded; unset before 0.3.0
+	Disk          *DiskStatus            `protobuf:"bytes,85,opt,name=disk,proto3" json:"disk,omitempty"`                               // of a broker that responded
 	AheadMs       *int64                 `protobuf:"zigzag64,11,opt,name=ahead_ms,json=aheadMs,proto3,oneof" json:"ahead_ms,omitempty"` // clock offset from the responding broker
 	Consumers     []string               `protobuf:"bytes,320,rep,name=consumers,proto3" json:"consumers,omitempty"`                    // the kinds of feed consumers that a gateway or worker runs
 	Faults        []*NodeFault           `protobuf:"bytes,660,rep,name=faults,proto3" json:"faults,omitempty"`
@@ -8017,11 +8015,11 @@ func (x *ScrubResponse) GetBrokers() []*ScrubBacklog {
 type ScrubBacklog struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
 	Name               string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	State              string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`                                                        // "up", "lagging", "unreachable", or "outdated" for a release without this call
+	State              string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`                                                        // "up", "lagging" or "unreachable"
 	AgeMs              *uint64                `protobuf:"varint,3,opt,name=age_ms,json=ageMs,proto3,oneof" json:"age_ms,omitempty"`                                    // of the oldest deleted content in its files; absent: there is none
 	WithinMs           uint64                 `protobuf:"varint,4,opt,name=within_ms,json=withinMs,proto3" json:"within_ms,omitempty"`                                 // its deadline
 	DailyRewriteBytes  uint64                 `protobuf:"varint,5,opt,name=daily_rewrite_bytes,json=dailyRewriteBytes,proto3" json:"daily_rewrite_bytes,omitempty"`    // an estimate, for deletions that are spread over all its data
-	AffordableWithinMs uint64                 `protobuf:"varint,6,opt,name=affordable_within_ms,json=affordableWithinMs,proto3" json:"affordable_within_ms,omitempty"` // the shortest deadline that keeps its I/O budget then; 0: an older release
+	AffordableWithinMs uint64                 `protobuf:"varint,6,opt,name=affordable_within_ms,json=affordableWithinMs,proto3" json:"affordable_within_ms,omitempty"` // the shortest deadline that keeps its I/O budget then
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -8406,7 +8404,7 @@ func (*GetAppConfigRequest) Descriptor() ([]byte, []int) {
 	return file_stentor_v1_api_proto_rawDescGZIP(), []int{113}
 }
 
-// Refused with MALFORMED, with OPERATOR_ONLY for a change of `limits`, and with NOT_BUILT below apply level 5.
+// Refused with MALFORMED, and with OPERATOR_ONLY for a change of `limits`.
 type SetAppConfigRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Config        *AppConfig             `protobuf:"bytes,1,opt,name=config,proto3" json:"config,omitempty"`
@@ -8966,7 +8964,7 @@ func (x *AppLimits) GetBotRates() *Rates {
 	return nil
 }
 
-// Stricter rules for the whole cluster. Each can break a program that was written for 0.2.0.
+// Stricter rules for the whole cluster.
 type Safeguards struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	IsolateApps   bool                   `protobuf:"varint,1,opt,name=isolate_apps,json=isolateApps,proto3" json:"isolate_apps,omitempty"` // only the operator administers the cluster; an app's admin stays in the app
@@ -9055,7 +9053,7 @@ func (*GetSafeguardsRequest) Descriptor() ([]byte, []int) {
 	return file_stentor_v1_api_proto_rawDescGZIP(), []int{121}
 }
 
-// An unset field stays as it is. Refused with NO_OPERATOR, and with NOT_BUILT below apply level 5.
+// An unset field stays as it is. Refused with NO_OPERATOR.
 type SetSafeguardsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	IsolateApps   *bool                  `protobuf:"varint,1,opt,name=isolate_apps,json=isolateApps,proto3,oneof" json:"isolate_apps,omitempty"`
@@ -9108,8 +9106,7 @@ func (x *SetSafeguardsRequest) GetPeopleRates() bool {
 	return false
 }
 
-// Refused with BAD_ID, BAD_TIME, TOO_MANY_SUSPENSIONS, MALFORMED (the user is the caller), and with NOT_BUILT below apply
-// level 5.
+// Refused with BAD_ID, BAD_TIME, or MALFORMED (the user is the caller).
 type SuspendUserRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
@@ -9386,7 +9383,7 @@ func (x *ListSuspensionsResponse) GetNext() string {
 	return ""
 }
 
-// Refused with MALFORMED, and with NOT_BUILT below apply level 5.
+// Refused with MALFORMED.
 type ListUsersRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Prefix        string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"` // user id prefix, compared byte by byte
@@ -9559,7 +9556,6 @@ func (x *ListedUser) GetSuspension() *Suspension {
 	return nil
 }
 
-// Refused with NOT_BUILT below apply level 5.
 type GetHoldRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
@@ -9818,7 +9814,6 @@ func (x *RateLimit) GetBurst() uint64 {
 	return 0
 }
 
-// Refused with NOT_BUILT below apply level 5.
 type GetAppUsageRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -10971,8 +10966,7 @@ func (*AnswerMessageRequestResponse) Descriptor() ([]byte, []int) {
 	return file_stentor_v1_api_proto_rawDescGZIP(), []int{155}
 }
 
-// Allowed for admins, owners and both users of a direct conversation (PERMISSION_DENIED). Refused with NOT_BUILT below
-// apply level 5.
+// Allowed for admins, owners and both users of a direct conversation (PERMISSION_DENIED).
 type ListPinsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
@@ -11843,8 +11837,7 @@ func (*SignalResponse) Descriptor() ([]byte, []int) {
 	return file_stentor_v1_api_proto_rawDescGZIP(), []int{170}
 }
 
-// A batch has 1 to 500 items (MALFORMED) and is not atomic. It is refused with ADMIN_ONLY for a user's token, and with
-// NOT_BUILT below apply level 5.
+// A batch has 1 to 500 items (MALFORMED) and is not atomic. It is refused with ADMIN_ONLY for a user's token.
 type SendBatchRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Sends         []*BatchSend           `protobuf:"bytes,1,rep,name=sends,proto3" json:"sends,omitempty"`
@@ -12288,7 +12281,7 @@ func (x *BatchResult) GetRefusal() *Refusal {
 	return nil
 }
 
-// Refused with MALFORMED (`after` is invalid, or `prefix` is longer than an id), and with NOT_BUILT below apply level 5.
+// Refused with MALFORMED (`after` is invalid, or `prefix` is longer than an id).
 type ListPublicRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Prefix        string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`                                    // conversation id prefix
@@ -12509,8 +12502,8 @@ func (x *PublicConversation) GetLive() bool {
 	return false
 }
 
-// The directory has the users who have a profile or have signed in, except suspended ones. Refused with DIRECTORY_OFF,
-// MALFORMED, or NOT_BUILT below apply level 5. Guests and erased users are not found, and blocks have no effect.
+// The directory has the users who have a profile or have signed in, except suspended ones. Refused with DIRECTORY_OFF
+// or MALFORMED. Guests and erased users are not found, and blocks have no effect.
 // A query of 1 or 2 letters matches an id only at its beginning. If `@name` is in `Policy.backend_only_fields`, users
 // search ids only.
 type SearchUsersRequest struct {
@@ -12729,7 +12722,7 @@ func (x *FoundUser) GetBot() bool {
 }
 
 // Adds users to those that the connection watches. It keeps the 1,000 that were named last, until it ends: repeat the
-// call after a reconnect. Refused with TOO_MANY_PARTICIPANTS above 100 users, and with NOT_BUILT below apply level 5.
+// call after a reconnect. Refused with TOO_MANY_PARTICIPANTS above 100 users.
 // Notices come at most every 500 ms, and not for changes of `Policy.backend_only_fields` alone.
 type WatchProfilesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -12934,7 +12927,7 @@ func (x *RenewTokenResponse) GetExpiresMs() uint64 {
 }
 
 // Sets the profile's `picture` to `avatar:<hash>`. Any other change of `picture` removes the image. Refused as
-// UpdateProfile is, with BAD_AVATAR, or with NOT_BUILT below apply level 5. Backups have the image, and exports do not.
+// UpdateProfile is, or with BAD_AVATAR. Backups have the image, and exports do not.
 type SetUserAvatarRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`   // empty: the caller; any other user needs an admin token (ADMIN_ONLY)
@@ -13242,7 +13235,7 @@ func (x *Avatar) GetImage() []byte {
 	return nil
 }
 
-// Refused with MALFORMED (`token` is not a token of the caller), TOO_MANY_SIGN_OUTS or NOT_BUILT. A token that is expired
+// Refused with MALFORMED (`token` is not a token of the caller). A token that is expired
 // or revoked already is no error. If the call itself carries `token`, its repeat gets TOKEN_REVOKED.
 type SignOutRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -13324,7 +13317,7 @@ func (*SignOutResponse) Descriptor() ([]byte, []int) {
 	return file_stentor_v1_api_proto_rawDescGZIP(), []int{196}
 }
 
-// Refused with MALFORMED (`token` is not a valid token of the caller), BAD_TIME or NOT_BUILT. A user has up to 16 codes;
+// Refused with MALFORMED (`token` is not a valid token of the caller) or BAD_TIME. A user has up to 16 codes;
 // a further one replaces the oldest.
 type CreateSignInCodeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -16107,9 +16100,9 @@ type KafkaSink struct {
 	Tls               bool                   `protobuf:"varint,5,opt,name=tls,proto3" json:"tls,omitempty"`
 	Sasl              SaslMechanism          `protobuf:"varint,6,opt,name=sasl,proto3,enum=stentor.v1.SaslMechanism" json:"sasl,omitempty"`
 	Username          string                 `protobuf:"bytes,7,opt,name=username,proto3" json:"username,omitempty"`
-	Password          string                 `protobuf:"bytes,8,opt,name=password,proto3" json:"password,omitempty"`                                             // never returned
-	MaxBatchBytes     uint32                 `protobuf:"varint,9,opt,name=max_batch_bytes,json=maxBatchBytes,proto3" json:"max_batch_bytes,omitempty"`           // 4 KiB to 16 MiB; 0 means 900,000. A larger record is sent without its content
-	Compression       KafkaCompression       `protobuf:"varint,10,opt,name=compression,proto3,enum=stentor.v1.KafkaCompression" json:"compression,omitempty"`    // this and the next two are refused with NOT_BUILT below apply level 6
+	Password          string                 `protobuf:"bytes,8,opt,name=password,proto3" json:"password,omitempty"`                                   // never returned
+	MaxBatchBytes     uint32                 `protobuf:"varint,9,opt,name=max_batch_bytes,json=maxBatchBytes,proto3" json:"max_batch_bytes,omitempty"` // 4 KiB to 16 MiB; 0 means 900,000. A larger record is sent without its content
+	Compression       KafkaCompression       `protobuf:"varint,10,opt,name=compression,proto3,enum=stentor.v1.KafkaCompression" json:"compression,omitempty"`
 	ClientCertificate string                 `protobuf:"bytes,11,opt,name=client_certificate,json=clientCertificate,proto3" json:"client_certificate,omitempty"` // for mutual TLS: the chain as PEM, at most 16 KiB; it needs `tls`
 	ClientKey         string                 `protobuf:"bytes,12,opt,name=client_key,json=clientKey,proto3" json:"client_key,omitempty"`                         // its unencrypted private key as PEM, at most 16 KiB; never returned
 	unknownFields     protoimpl.UnknownFields
@@ -16414,7 +16407,6 @@ func (*SetKafkaSinkResponse) Descriptor() ([]byte, []int) {
 	return file_stentor_v1_api_proto_rawDescGZIP(), []int{245}
 }
 
-// Below apply level 6, it is stored without `language`, `data_only`, `bundle_id` and `project_id`.
 type PushToken struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Provider      PushProvider           `protobuf:"varint,1,opt,name=provider,proto3,enum=stentor.v1.PushProvider" json:"provider,omitempty"`
@@ -16904,7 +16896,7 @@ func (x *GetPushKeyResponse) GetVapidKey() string {
 
 // Refused with BAD_PUSH_TOKEN, ADDRESS_DENIED, BAD_TIME (`time_zone`) or PUSH_NOT_CONFIGURED. A user has up to 16 tokens; a
 // further one replaces the oldest. Without `shared`, it takes the token from another user of the app. The index for
-// that forgets old tokens beyond about a billion per app, or 4 million below apply level 6.
+// that forgets old tokens beyond about a billion per app.
 type RegisterPushRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
@@ -23651,8 +23643,8 @@ func (x *GetDeletionResponse) GetDeleted() bool {
 }
 
 // The device can read every message up to `upto_seq` that is not in `missing`, so those no longer wait. A missing message above
-// `after_seq` begins to wait, unless another device of the user has received it. This and the next two writes need apply level
-// 6 (NOT_BUILT). Refused with NOT_ENCRYPTED, or MALFORMED above 64 ranges.
+// `after_seq` begins to wait, unless another device of the user has received it.
+// Refused with NOT_ENCRYPTED, or MALFORMED above 64 ranges.
 type ReportMissingRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
@@ -26309,9 +26301,9 @@ type SetBotWebhookRequest struct {
 	Secret         string          `protobuf:"bytes,3,opt,name=secret,proto3" json:"secret,omitempty"`
 	AllowedUpdates *AllowedUpdates `protobuf:"bytes,4,opt,name=allowed_updates,json=allowedUpdates,proto3" json:"allowed_updates,omitempty"` // unset: unchanged
 	KeepUrl        bool            `protobuf:"varint,5,opt,name=keep_url,json=keepUrl,proto3" json:"keep_url,omitempty"`                     // change only `allowed_updates`
-	// Requests in flight, at most 100; 0 means 1. A conversation has one at a time. Below apply level 6 it is always 1.
+	// Requests in flight, at most 100; 0 means 1. A conversation has one at a time.
 	MaxConnections uint32 `protobuf:"varint,6,opt,name=max_connections,json=maxConnections,proto3" json:"max_connections,omitempty"`
-	// SHA-256 of the only certificate that the receiver may show, such as a self-signed one. Needs apply level 6 (NOT_BUILT).
+	// SHA-256 of the only certificate that the receiver may show, such as a self-signed one.
 	CertificateSha256 []byte `protobuf:"bytes,7,opt,name=certificate_sha256,json=certificateSha256,proto3" json:"certificate_sha256,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -26699,8 +26691,8 @@ func (*StreamTextResponse) Descriptor() ([]byte, []int) {
 
 // Connected devices get a signal of type text/vnd.stentor.part. Its body is the offset in decimal digits, a space, the stream's
 // id, a line feed, and the text. The conversation's leader holds the answer in memory until 30 s after its last part.
-// Refused with BODY_TOO_LARGE if the part exceeds 16,000 bytes or the answer the size of a message, with OVERLOADED if the app's
-// answers fill their memory, and with NOT_BUILT below apply level 6.
+// Refused with BODY_TOO_LARGE if the part exceeds 16,000 bytes or the answer the size of a message, and with OVERLOADED
+// if the app's answers fill their memory.
 type AppendTextRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`

@@ -92,7 +92,7 @@ type Hello struct {
 	Device        string `protobuf:"bytes,100,opt,name=device,proto3" json:"device,omitempty"`                                  // the device, if the token names none
 	WithErasures  bool   `protobuf:"varint,150,opt,name=with_erasures,json=withErasures,proto3" json:"with_erasures,omitempty"` // as in HistoryRequest, for all streams; also send Expired
 	// Also send CursorsMoved when another device moves the user's read cursor. These frames can be lost, and none are
-	// sent below apply level 5 or with `only_listed`.
+	// sent with `only_listed`.
 	WithReadPositions bool   `protobuf:"varint,280,opt,name=with_read_positions,json=withReadPositions,proto3" json:"with_read_positions,omitempty"`
 	DeviceKind        string `protobuf:"bytes,120,opt,name=device_kind,json=deviceKind,proto3" json:"device_kind,omitempty"`                      // such as `mobile`, for `Policy.devices_per_kind`; a kind in the token takes precedence
 	WithLargeHeaders  bool   `protobuf:"varint,740,opt,name=with_large_headers,json=withLargeHeaders,proto3" json:"with_large_headers,omitempty"` // the device reads event headers above 4 KiB; others get only the first buttons of such an event
@@ -472,8 +472,7 @@ type Send struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	Conversation string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
 	// The device's send counter in this conversation, from 1. Refused with OUT_OF_ORDER if it leaves a gap, and with
-	// SEND_NO_TAKEN if a different send used it. It needs a token with a device. A retry may lack `reply_to` and
-	// `entities`, which nodes of the first release drop.
+	// SEND_NO_TAKEN if a different send used it. It needs a token with a device.
 	SendNo uint64 `protobuf:"varint,2,opt,name=send_no,json=sendNo,proto3" json:"send_no,omitempty"`
 	// The device has stored the response to every send up to this number; a retry of one is refused with
 	// DEDUP_WINDOW_PASSED. Must be below `send_no` (MALFORMED).
@@ -500,14 +499,13 @@ type Send struct {
 	// direct conversation is blocked.
 	VanishFromRead bool          `protobuf:"varint,15,opt,name=vanish_from_read,json=vanishFromRead,proto3" json:"vanish_from_read,omitempty"`
 	Entities       []*TextEntity `protobuf:"bytes,16,rep,name=entities,proto3" json:"entities,omitempty"` // at most 100 and 2 KiB, all within the text (BAD_ENTITY)
-	// Custom fields: at most 32, with names of 1-64 bytes, and 2 KiB together with the entities (BAD_FIELDS). This and the
-	// next two are refused with NOT_BUILT below apply level 5. The field `stentor.push_text` replaces the text of the
-	// push notification, and `stentor.push_silent` suppresses it.
+	// Custom fields: at most 32, with names of 1-64 bytes, and 2 KiB together with the entities (BAD_FIELDS). The field
+	// `stentor.push_text` replaces the text of the push notification, and `stentor.push_silent` suppresses it.
 	Fields map[string]string `protobuf:"bytes,190,rep,name=fields,proto3" json:"fields,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Silent bool              `protobuf:"varint,191,opt,name=silent,proto3" json:"silent,omitempty"` // do not count the message as unread, as a mention or as activity
 	System bool              `protobuf:"varint,192,opt,name=system,proto3" json:"system,omitempty"` // a message of the application itself; needs an admin token (ADMIN_ONLY)
 	// Ids of up to 10 files that the sender has uploaded to this conversation and not sent yet (UNKNOWN_FILE,
-	// FILE_INCOMPLETE). The text may then be empty. Refused with NOT_BUILT below apply level 5.
+	// FILE_INCOMPLETE). The text may then be empty.
 	Files         []string `protobuf:"bytes,210,rep,name=files,proto3" json:"files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1843,8 +1841,7 @@ type Request_ChangeRole struct {
 }
 
 type Request_Rpc struct {
-	// Any other unary method of api.proto. New methods get no field of their own. Gateways of 0.2.0 and older refuse it
-	// with MALFORMED.
+	// Any other unary method of api.proto. New methods get no field of their own.
 	Rpc *Rpc `protobuf:"bytes,46,opt,name=rpc,proto3,oneof"`
 }
 
@@ -2309,7 +2306,6 @@ type HistoryRequest struct {
 	// and votes) become hidden ranges (NOT_FOR_YOU), since that message and `related` have their effect. Other events stay,
 	// up to `limit` more, so a page can lack messages although `more` is set.
 	// Cannot be combined with `thread`, `messages_only`, `around_ms` or `seqs` (MALFORMED).
-	// A broker of 0.3.0 ignores this and the next field, and returns an ordinary page.
 	Folded bool `protobuf:"varint,730,opt,name=folded,proto3" json:"folded,omitempty"`
 	// With `folded` or `messages_only` (MALFORMED): replies that stay in their thread are treated as such events too.
 	WithoutThreadReplies bool `protobuf:"varint,731,opt,name=without_thread_replies,json=withoutThreadReplies,proto3" json:"without_thread_replies,omitempty"`
@@ -2464,8 +2460,8 @@ type CreateRequest struct {
 	ClientId     string   `protobuf:"bytes,5,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"` // as in Send
 	FirstTryMs   uint64   `protobuf:"varint,6,opt,name=first_try_ms,json=firstTryMs,proto3" json:"first_try_ms,omitempty"`
 	// The caller does not become a participant; needs an admin token (ADMIN_ONLY). `roles` must then name an owner
-	// (LAST_OWNER), and a direct conversation has two `participants`. This and the following fields are refused with
-	// NOT_BUILT below apply level 5. A direct conversation that exists is returned unchanged, with `repeat`.
+	// (LAST_OWNER), and a direct conversation has two `participants`. A direct conversation that exists is returned
+	// unchanged, with `repeat`.
 	WithoutCaller      bool            `protobuf:"varint,190,opt,name=without_caller,json=withoutCaller,proto3" json:"without_caller,omitempty"`
 	Roles              map[string]Role `protobuf:"bytes,191,rep,name=roles,proto3" json:"roles,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value,enum=stentor.v1.Role"` // for users in `participants` (MALFORMED); the others get the default role
 	Details            *Details        `protobuf:"bytes,192,opt,name=details,proto3" json:"details,omitempty"`                                                                                             // as in UpdateRequest
@@ -2773,7 +2769,7 @@ type EditRequest struct {
 	Fields       map[string]string      `protobuf:"bytes,190,rep,name=fields,proto3" json:"fields,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // as in Send; they replace all fields of the message
 	ExpectEpoch  *uint64                `protobuf:"varint,520,opt,name=expect_epoch,json=expectEpoch,proto3,oneof" json:"expect_epoch,omitempty"`                                       // as in Send
 	// Uploads, as in Send, that replace the message's files; empty: those stay. The first 100 replaced ones stay readable until
-	// the message is deleted. Needs apply level 6 (NOT_BUILT), and a conversation that is not encrypted.
+	// the message is deleted. Needs a conversation that is not encrypted.
 	Files         []string `protobuf:"bytes,740,rep,name=files,proto3" json:"files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3601,7 +3597,7 @@ func (x *ScheduleResponse) GetId() uint64 {
 type UnscheduleRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Conversation  string                 `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
-	AtMs          uint64                 `protobuf:"varint,2,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"` // needed only below apply level 5
+	AtMs          uint64                 `protobuf:"varint,2,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"` // optional: `id` alone identifies the message
 	Id            uint64                 `protobuf:"varint,3,opt,name=id,proto3" json:"id,omitempty"`
 	ClientId      string                 `protobuf:"bytes,4,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"` // as in EditRequest
 	User          string                 `protobuf:"bytes,160,opt,name=user,proto3" json:"user,omitempty"`                       // the author (PERMISSION_DENIED); without `id`, all of this user's messages are cancelled
@@ -3987,7 +3983,6 @@ func (x *ScheduledMessage) GetFiles() []string {
 	return nil
 }
 
-// At apply level 4, a repeat reports the conversation's current `version`.
 type UpdateResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
@@ -4899,7 +4894,7 @@ type CreateLinkRequest struct {
 	MaxUses      uint32                 `protobuf:"varint,3,opt,name=max_uses,json=maxUses,proto3" json:"max_uses,omitempty"` // 0: unlimited
 	Approval     bool                   `protobuf:"varint,4,opt,name=approval,proto3" json:"approval,omitempty"`              // users of the link become applicants, who must be approved
 	// As in EditRequest; a repeat returns the same token. Use a random id: together with the cluster's stored data it yields the
-	// token. Below apply level 5 a repeat creates no second link, but is refused with CLIENT_ID_REUSED.
+	// token.
 	ClientId      string `protobuf:"bytes,5,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6409,7 +6404,7 @@ type Welcome struct {
 	Gateway          string                 `protobuf:"bytes,10,opt,name=gateway,proto3" json:"gateway,omitempty"`
 	MaxRunSends      uint32                 `protobuf:"varint,11,opt,name=max_run_sends,json=maxRunSends,proto3" json:"max_run_sends,omitempty"`               // maximum sends in one SendRun; 0: SendRun is not supported
 	Gateways         []string               `protobuf:"bytes,12,rep,name=gateways,proto3" json:"gateways,omitempty"`                                           // other reachable gateways, in order of preference
-	AddressedSignals bool                   `protobuf:"varint,500,opt,name=addressed_signals,json=addressedSignals,proto3" json:"addressed_signals,omitempty"` // the gateway enforces `Signal.to_user`; an older one sends such a signal to everybody
+	AddressedSignals bool                   `protobuf:"varint,500,opt,name=addressed_signals,json=addressedSignals,proto3" json:"addressed_signals,omitempty"` // the gateway enforces `Signal.to_user`; address no signal without it
 	Encryption       EncryptionMode         `protobuf:"varint,520,opt,name=encryption,proto3,enum=stentor.v1.EncryptionMode" json:"encryption,omitempty"`      // of the app
 	RetentionMs      uint64                 `protobuf:"varint,521,opt,name=retention_ms,json=retentionMs,proto3" json:"retention_ms,omitempty"`                // the app removes events at this age, and devices drop their copies; 0: never
 	unknownFields    protoimpl.UnknownFields

@@ -192,7 +192,7 @@ func (EventKind) EnumDescriptor() ([]byte, []int) {
 }
 
 // How an event relates to an earlier one. A reply is an ordinary message. All other related events have
-// EVENT_KIND_UNSPECIFIED, because programs built for the first release match exhaustively on EventKind.
+// EVENT_KIND_UNSPECIFIED, so that a new relation breaks no program that matches exhaustively on EventKind.
 type Relation int32
 
 const (
@@ -978,7 +978,7 @@ type EventHeader struct {
 	Fields            map[string]string      `protobuf:"bytes,190,rep,name=fields,proto3" json:"fields,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // custom fields; part of the content
 	Silent            bool                   `protobuf:"varint,191,opt,name=silent,proto3" json:"silent,omitempty"`                                                                          // not counted as unread; `message_no` is that of the message before it
 	System            bool                   `protobuf:"varint,192,opt,name=system,proto3" json:"system,omitempty"`                                                                          // sent by an admin token as a message of the application
-	// About a ban, a join link or an applicant: only for those who may list them. Set since apply level 5. Of a vote: anonymous.
+	// About a ban, a join link or an applicant: only for those who may list them. Of a vote: anonymous.
 	Confidential  bool          `protobuf:"varint,150,opt,name=confidential,proto3" json:"confidential,omitempty"`
 	Files         []*Attachment `protobuf:"bytes,210,rep,name=files,proto3" json:"files,omitempty"` // part of the content; an edit without any keeps the message's
 	unknownFields protoimpl.UnknownFields
@@ -2218,7 +2218,7 @@ func (x *Details) GetOpenTo() string {
 // The result of a poll. A poll is a message of type application/vnd.stentor.poll+json with the body {"question":…,
 // "options":[…], "choices":1, "ends_ms":…}. The last two keys are optional: how many options a voter can choose, and
 // when the poll ends. It has up to 100 options. A message with an invalid body is no poll. With "anonymous":true, no user
-// learns who has voted. With "final":true, a vote cannot be changed. Both need apply level 6 (NOT_BUILT).
+// learns who has voted. With "final":true, a vote cannot be changed.
 type PollResult struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Votes  []uint32               `protobuf:"varint,1,rep,packed,name=votes,proto3" json:"votes,omitempty"` // votes per option; trailing options without votes can be missing
@@ -2298,10 +2298,10 @@ type Permissions struct {
 	ChangeDetails  *Role                  `protobuf:"varint,5,opt,name=change_details,json=changeDetails,proto3,enum=stentor.v1.Role,oneof" json:"change_details,omitempty"`
 	DeleteMessages *Role                  `protobuf:"varint,6,opt,name=delete_messages,json=deleteMessages,proto3,enum=stentor.v1.Role,oneof" json:"delete_messages,omitempty"` // delete other users' messages
 	SlowModeS      *uint32                `protobuf:"varint,7,opt,name=slow_mode_s,json=slowModeS,proto3,oneof" json:"slow_mode_s,omitempty"`                                   // seconds between messages for roles below admin, at most a day; 0: off
-	// Any user of the app can find, read and join the conversation. Only owners change it. Needs apply level 5 (NOT_BUILT).
+	// Any user of the app can find, read and join the conversation. Only owners change it.
 	Public *bool `protobuf:"varint,190,opt,name=public,proto3,oneof" json:"public,omitempty"`
 	// A public channel becomes a live room: users send without joining, within the room's budget. It ends when the channel
-	// becomes private. Only owners change it and the budget. Both need apply level 6 (NOT_BUILT).
+	// becomes private. Only owners change it and the budget.
 	Live *bool `protobuf:"varint,800,opt,name=live,proto3,oneof" json:"live,omitempty"`
 	// The budget of a live room, at most 1,000. Each event brings 410 bytes. The default is 20. In a change, 0 keeps it.
 	LiveEventsPerS uint32 `protobuf:"varint,801,opt,name=live_events_per_s,json=liveEventsPerS,proto3" json:"live_events_per_s,omitempty"`

@@ -118,7 +118,7 @@ class AsyncConversations:
 
     async def list_public(self, request: v1.ListPublicRequest | None = None, *, timeout: float | None = None) -> v1.ListPublicResponse:
         """Lists the public conversations of the caller's app. Refused with MALFORMED (`after` is invalid, or `prefix`
-        is longer than an id), and with NOT_BUILT below apply level 5."""
+        is longer than an id)."""
         return await self._client._call(Method("/stentor.v1.Conversations/ListPublic", v1.RETRY_READ, v1.ListPublicRequest, v1.ListPublicResponse), request, timeout)
 
     def list_public_pages(self, request: v1.ListPublicRequest | None = None, *, timeout: float | None = None) -> AsyncIterator[v1.ListPublicResponse]:
@@ -322,8 +322,7 @@ class AsyncMessages:
 
     async def send_batch(self, request: v1.SendBatchRequest | None = None, *, timeout: float | None = None) -> v1.BatchResponse:
         """Sends many messages, in order within each conversation. Needs an admin token. A batch has 1 to 500 items
-        (MALFORMED) and is not atomic. It is refused with ADMIN_ONLY for a user's token, and with NOT_BUILT below
-        apply level 5."""
+        (MALFORMED) and is not atomic. It is refused with ADMIN_ONLY for a user's token."""
         return await self._client._call(Method("/stentor.v1.Messages/SendBatch", v1.RETRY_KEYED, v1.SendBatchRequest, v1.BatchResponse), request, timeout)
 
     async def delete_batch(self, request: v1.DeleteBatchRequest | None = None, *, timeout: float | None = None) -> v1.BatchResponse:
@@ -370,7 +369,7 @@ class AsyncMessages:
 
     async def list_pins(self, request: v1.ListPinsRequest | None = None, *, timeout: float | None = None) -> v1.ListPinsResponse:
         """Lists all pins, including those of messages that are hidden from the caller. Allowed for admins, owners and
-        both users of a direct conversation (PERMISSION_DENIED). Refused with NOT_BUILT below apply level 5."""
+        both users of a direct conversation (PERMISSION_DENIED)."""
         return await self._client._call(Method("/stentor.v1.Messages/ListPins", v1.RETRY_READ, v1.ListPinsRequest, v1.ListPinsResponse), request, timeout)
 
     async def vote(self, request: v1.VoteRequest | None = None, *, timeout: float | None = None) -> v1.RelateResponse:
@@ -385,8 +384,8 @@ class AsyncMessages:
 
     async def list_reactions(self, request: v1.ListReactionsRequest | None = None, *, timeout: float | None = None) -> v1.ListReactionsResponse:
         """Lists who reacted to an event, and who voted for what if it is a poll. Refused with UNKNOWN_EVENT for an
-        event that the caller may not see or that is deleted, with MALFORMED for a bad `after` or for both filters at
-        once, and with NOT_BUILT below apply level 5. Only admin tokens get the votes of an anonymous poll."""
+        event that the caller may not see or that is deleted, and with MALFORMED for a bad `after` or for both
+        filters at once. Only admin tokens get the votes of an anonymous poll."""
         return await self._client._call(Method("/stentor.v1.Messages/ListReactions", v1.RETRY_READ, v1.ListReactionsRequest, v1.ListReactionsResponse), request, timeout)
 
     def list_reactions_pages(self, request: v1.ListReactionsRequest | None = None, *, timeout: float | None = None) -> AsyncIterator[v1.ListReactionsResponse]:
@@ -471,24 +470,23 @@ class AsyncUsers:
 
     async def sign_out(self, request: v1.SignOutRequest | None = None, *, timeout: float | None = None) -> v1.SignOutResponse:
         """Revokes one of the caller's own tokens, and ends the connections, streams and file addresses that came from
-        it. Refused with MALFORMED (`token` is not a token of the caller), TOO_MANY_SIGN_OUTS or NOT_BUILT. A token
-        that is expired or revoked already is no error. If the call itself carries `token`, its repeat gets
-        TOKEN_REVOKED."""
+        it. Refused with MALFORMED (`token` is not a token of the caller). A token that is expired or revoked already
+        is no error. If the call itself carries `token`, its repeat gets TOKEN_REVOKED."""
         return await self._client._call(Method("/stentor.v1.Users/SignOut", v1.RETRY_IDEMPOTENT, v1.SignOutRequest, v1.SignOutResponse), request, timeout)
 
     async def create_sign_in_code(self, request: v1.CreateSignInCodeRequest | None = None, *, timeout: float | None = None) -> v1.CreateSignInCodeResponse:
         """Returns a one-time code that stands for one of the caller's own tokens, for a link to the chat or the
-        console. Refused with MALFORMED (`token` is not a valid token of the caller), BAD_TIME or NOT_BUILT. A user
-        has up to 16 codes; a further one replaces the oldest."""
+        console. Refused with MALFORMED (`token` is not a valid token of the caller) or BAD_TIME. A user has up to 16
+        codes; a further one replaces the oldest."""
         return await self._client._call(Method("/stentor.v1.Users/CreateSignInCode", v1.RETRY_KEYED, v1.CreateSignInCodeRequest, v1.CreateSignInCodeResponse), request, timeout)
 
     async def create_device_password(self, request: v1.CreateDevicePasswordRequest | None = None, *, timeout: float | None = None) -> v1.CreateDevicePasswordResponse:
         """Creates a device with a password, for an XMPP client, or replaces the password of such a device. Only this
         response has the password. A repeat replaces it, so the last response counts. Refused with PERMISSION_DENIED
         (an admin acts as the user, or the policy allows no such device), ALREADY_EXISTS (the device signs in with
-        tokens), TOO_MANY_PASSWORDS, DEVICE_SIGNED_OUT or NOT_BUILT. Guests and bots cannot create one. The device
-        has the kind of the caller's token, or else `xmpp`, and `Policy.devices_per_kind` applies. An expired
-        password counts towards the limit until its device is removed."""
+        tokens), TOO_MANY_PASSWORDS or DEVICE_SIGNED_OUT. Guests and bots cannot create one. The device has the kind
+        of the caller's token, or else `xmpp`, and `Policy.devices_per_kind` applies. An expired password counts
+        towards the limit until its device is removed."""
         return await self._client._call(Method("/stentor.v1.Users/CreateDevicePassword", v1.RETRY_IDEMPOTENT, v1.CreateDevicePasswordRequest, v1.CreateDevicePasswordResponse), request, timeout)
 
     async def update_profile(self, request: v1.UpdateProfileRequest | None = None, *, timeout: float | None = None) -> v1.UpdateProfileResponse:
@@ -503,9 +501,8 @@ class AsyncUsers:
     async def watch_profiles(self, request: v1.WatchProfilesRequest | None = None, *, timeout: float | None = None) -> v1.WatchProfilesResponse:
         """Returns profiles, and sends ProfilesChanged when one of them changes. Needs a device's connection
         (MALFORMED). Adds users to those that the connection watches. It keeps the 1,000 that were named last, until
-        it ends: repeat the call after a reconnect. Refused with TOO_MANY_PARTICIPANTS above 100 users, and with
-        NOT_BUILT below apply level 5. Notices come at most every 500 ms, and not for changes of
-        `Policy.backend_only_fields` alone."""
+        it ends: repeat the call after a reconnect. Refused with TOO_MANY_PARTICIPANTS above 100 users. Notices come
+        at most every 500 ms, and not for changes of `Policy.backend_only_fields` alone."""
         return await self._client._call(Method("/stentor.v1.Users/WatchProfiles", v1.RETRY_READ, v1.WatchProfilesRequest, v1.WatchProfilesResponse), request, timeout)
 
     async def renew_token(self, request: v1.RenewTokenRequest | None = None, *, timeout: float | None = None) -> v1.RenewTokenResponse:
@@ -517,9 +514,9 @@ class AsyncUsers:
 
     async def search(self, request: v1.SearchUsersRequest | None = None, *, timeout: float | None = None) -> v1.SearchUsersResponse:
         """Searches the directory: finds users of the caller's app by name or id. The directory has the users who have a
-        profile or have signed in, except suspended ones. Refused with DIRECTORY_OFF, MALFORMED, or NOT_BUILT below
-        apply level 5. Guests and erased users are not found, and blocks have no effect. A query of 1 or 2 letters
-        matches an id only at its beginning. If `@name` is in `Policy.backend_only_fields`, users search ids only."""
+        profile or have signed in, except suspended ones. Refused with DIRECTORY_OFF or MALFORMED. Guests and erased
+        users are not found, and blocks have no effect. A query of 1 or 2 letters matches an id only at its
+        beginning. If `@name` is in `Policy.backend_only_fields`, users search ids only."""
         return await self._client._call(Method("/stentor.v1.Users/Search", v1.RETRY_READ, v1.SearchUsersRequest, v1.SearchUsersResponse), request, timeout)
 
     def search_pages(self, request: v1.SearchUsersRequest | None = None, *, timeout: float | None = None) -> AsyncIterator[v1.SearchUsersResponse]:
@@ -532,8 +529,8 @@ class AsyncUsers:
 
     async def set_avatar(self, request: v1.SetUserAvatarRequest | None = None, *, timeout: float | None = None) -> v1.SetAvatarResponse:
         """Stores or removes a user's picture. Sets the profile's `picture` to `avatar:<hash>`. Any other change of
-        `picture` removes the image. Refused as UpdateProfile is, with BAD_AVATAR, or with NOT_BUILT below apply
-        level 5. Backups have the image, and exports do not."""
+        `picture` removes the image. Refused as UpdateProfile is, or with BAD_AVATAR. Backups have the image, and
+        exports do not."""
         return await self._client._call(Method("/stentor.v1.Users/SetAvatar", v1.RETRY_IDEMPOTENT, v1.SetUserAvatarRequest, v1.SetAvatarResponse), request, timeout)
 
     async def get_avatar(self, request: v1.GetUserAvatarRequest | None = None, *, timeout: float | None = None) -> v1.Avatar:
@@ -698,7 +695,7 @@ class AsyncAdmin:
 
     async def freeze_app(self, request: v1.FreezeAppRequest | None = None, *, timeout: float | None = None) -> v1.FreezeAppResponse:
         """Stops or resumes an app's writes. A backup that begins after the response has every acknowledged message.
-        Refused with NOT_BUILT below apply level 6, OPERATOR_ONLY, WRONG_APP, or WRONG_VERSION (256 apps are frozen)."""
+        Refused with OPERATOR_ONLY, WRONG_APP, or WRONG_VERSION (256 apps are frozen)."""
         return await self._client._call(Method("/stentor.v1.Admin/FreezeApp", v1.RETRY_IDEMPOTENT, v1.FreezeAppRequest, v1.FreezeAppResponse), request, timeout)
 
     async def revoke(self, request: v1.RevokeRequest | None = None, *, timeout: float | None = None) -> v1.RevokeResponse:
@@ -720,8 +717,8 @@ class AsyncAdmin:
 
     async def split_shard(self, request: v1.SplitShardRequest | None = None, *, timeout: float | None = None) -> v1.SplitShardResponse:
         """Starts to divide a shard's slots between the shard and a new child. No data is copied. A split cannot be
-        undone. Refused with UNKNOWN_SHARD, CANNOT_SPLIT, MOVE_UNDER_WAY (the shard is moving or has no leader),
-        WRONG_VERSION (another `end_slot`), or NOT_BUILT (a node runs an older release)."""
+        undone. Refused with UNKNOWN_SHARD, CANNOT_SPLIT, MOVE_UNDER_WAY (the shard is moving or has no leader), or
+        WRONG_VERSION (another `end_slot`)."""
         return await self._client._call(Method("/stentor.v1.Admin/SplitShard", v1.RETRY_IDEMPOTENT, v1.SplitShardRequest, v1.SplitShardResponse), request, timeout)
 
     async def get_auto_split(self, request: v1.GetAutoSplitRequest | None = None, *, timeout: float | None = None) -> v1.AutoSplit:
@@ -730,7 +727,7 @@ class AsyncAdmin:
 
     async def set_auto_split(self, request: v1.SetAutoSplitRequest | None = None, *, timeout: float | None = None) -> v1.AutoSplit:
         """Switches automatic splits on or off or changes their thresholds, and returns the result. An unset field stays
-        as it is. Refused with NOT_BUILT below apply level 5."""
+        as it is."""
         return await self._client._call(Method("/stentor.v1.Admin/SetAutoSplit", v1.RETRY_IDEMPOTENT, v1.SetAutoSplitRequest, v1.AutoSplit), request, timeout)
 
     async def change_broker(self, request: v1.ChangeBrokerRequest | None = None, *, timeout: float | None = None) -> v1.ChangeBrokerResponse:
@@ -739,20 +736,18 @@ class AsyncAdmin:
 
     async def set_regions(self, request: v1.SetRegionsRequest | None = None, *, timeout: float | None = None) -> v1.SetRegionsResponse:
         """Changes the regions that leaders prefer, or the standby region. The replicas follow in the background,
-        without loss. An unset field is unchanged. Refused with TOO_FEW_BROKERS, MALFORMED, or NOT_BUILT before apply
-        level 6."""
+        without loss. An unset field is unchanged. Refused with TOO_FEW_BROKERS or MALFORMED."""
         return await self._client._call(Method("/stentor.v1.Admin/SetRegions", v1.RETRY_IDEMPOTENT, v1.SetRegionsRequest, v1.SetRegionsResponse), request, timeout)
 
     async def rescue(self, request: v1.RescueRequest | None = None, *, timeout: float | None = None) -> v1.RescueResponse:
         """Plans or performs the recovery of shards that have lost their majority for good. Works without any leader.
         Refused with BROKER_IN_USE (a broker in `confirm_lost` still answers), UNKNOWN_BROKER, MALFORMED
-        (`confirm_lost` lacks a lost broker), TOO_FEW_BROKERS (a shard has no surviving replica), or
-        UNSUPPORTED_VERSION (a survivor runs an older release)."""
+        (`confirm_lost` lacks a lost broker), or TOO_FEW_BROKERS (a shard has no surviving replica)."""
         return await self._client._call(Method("/stentor.v1.Admin/Rescue", v1.RETRY_IDEMPOTENT, v1.RescueRequest, v1.RescueResponse), request, timeout)
 
     async def append_imported(self, request: v1.AppendImportedRequest | None = None, *, timeout: float | None = None) -> v1.AppendImportedResponse:
         """Adds one event of a repeated import to a conversation. Refused with WRONG_VERSION if an import has added one
-        since the caller read the history, as on a retry. Needs apply level 6 (NOT_BUILT)."""
+        since the caller read the history, as on a retry."""
         return await self._client._call(Method("/stentor.v1.Admin/AppendImported", v1.RETRY_IDEMPOTENT, v1.AppendImportedRequest, v1.AppendImportedResponse), request, timeout)
 
     async def restore(self, request: v1.RestoreRequest | None = None, *, timeout: float | None = None) -> v1.RestoreResponse:
@@ -765,7 +760,7 @@ class AsyncAdmin:
 
     async def get_backup_state(self, request: v1.GetBackupStateRequest | None = None, *, timeout: float | None = None) -> v1.GetBackupStateResponse:
         """Returns the settings of all apps and the cluster's lineage from the responding broker. Works without a
-        leader. Brokers of 0.3.0 ignore all fields."""
+        leader."""
         return await self._client._call(Method("/stentor.v1.Admin/GetBackupState", v1.RETRY_READ, v1.GetBackupStateRequest, v1.GetBackupStateResponse), request, timeout)
 
     def get_backup_state_pages(self, request: v1.GetBackupStateRequest | None = None, *, timeout: float | None = None) -> AsyncIterator[v1.GetBackupStateResponse]:
@@ -778,15 +773,13 @@ class AsyncAdmin:
 
     async def set_restore_state(self, request: v1.SetRestoreStateRequest | None = None, *, timeout: float | None = None) -> v1.SetRestoreStateResponse:
         """Starts or ends the restore of a cluster or an app. Timers, list updates and retention wait in between.
-        Refused with NOT_BUILT below apply level 5, and with ALREADY_EXISTS for a start in a cluster that has
-        conversations."""
+        Refused with ALREADY_EXISTS for a start in a cluster that has conversations."""
         return await self._client._call(Method("/stentor.v1.Admin/SetRestoreState", v1.RETRY_IDEMPOTENT, v1.SetRestoreStateRequest, v1.SetRestoreStateResponse), request, timeout)
 
     async def restore_settings(self, request: v1.RestoreSettingsRequest | None = None, *, timeout: float | None = None) -> v1.RestoreSettingsResponse:
         """Adds an app's signing keys, retention, revocations, configuration and suspensions from a backup. Refused with
-        MALFORMED (more than 256 revocations or suspensions, or a bad key), BAD_ID, BAD_TIME, TOO_MANY_REVOCATIONS or
-        TOO_MANY_SUSPENSIONS. Outside a restore, another existing app is refused with WRONG_APP, unless the caller is
-        the operator."""
+        MALFORMED (more than 256 revocations or suspensions, or a bad key), BAD_ID or BAD_TIME. Outside a restore,
+        another existing app is refused with WRONG_APP, unless the caller is the operator."""
         return await self._client._call(Method("/stentor.v1.Admin/RestoreSettings", v1.RETRY_IDEMPOTENT, v1.RestoreSettingsRequest, v1.RestoreSettingsResponse), request, timeout)
 
     async def hold(self, request: v1.HoldRequest | None = None, *, timeout: float | None = None) -> v1.HoldResponse:
@@ -799,7 +792,7 @@ class AsyncAdmin:
 
     async def erase_user(self, request: v1.EraseUserRequest | None = None, *, timeout: float | None = None) -> v1.EraseUserResponse:
         """Erases a user of the caller's app and everything they wrote. Each call does about a second of the work.
-        Refused with BAD_ID, TOO_MANY_REVOCATIONS, or MALFORMED (the user is the caller, or `after` is invalid)."""
+        Refused with BAD_ID or MALFORMED (the user is the caller, or `after` is invalid)."""
         return await self._client._call(Method("/stentor.v1.Admin/EraseUser", v1.RETRY_IDEMPOTENT, v1.EraseUserRequest, v1.EraseUserResponse), request, timeout)
 
     def erase_user_pages(self, request: v1.EraseUserRequest | None = None, *, timeout: float | None = None) -> AsyncIterator[v1.EraseUserResponse]:
@@ -845,13 +838,12 @@ class AsyncAdmin:
 
     async def set_safeguards(self, request: v1.SetSafeguardsRequest | None = None, *, timeout: float | None = None) -> v1.Safeguards:
         """Turns safeguards on or off, and returns the result. All nodes follow it within 5 s. An unset field stays as
-        it is. Refused with NO_OPERATOR, and with NOT_BUILT below apply level 5."""
+        it is. Refused with NO_OPERATOR."""
         return await self._client._call(Method("/stentor.v1.Admin/SetSafeguards", v1.RETRY_IDEMPOTENT, v1.SetSafeguardsRequest, v1.Safeguards), request, timeout)
 
     async def suspend_user(self, request: v1.SuspendUserRequest | None = None, *, timeout: float | None = None) -> v1.SuspendUserResponse:
         """Refuses all tokens of a user of the caller's app and ends the user's connections, or lifts that. The data
-        stays. Refused with BAD_ID, BAD_TIME, TOO_MANY_SUSPENSIONS, MALFORMED (the user is the caller), and with
-        NOT_BUILT below apply level 5."""
+        stays. Refused with BAD_ID, BAD_TIME, or MALFORMED (the user is the caller)."""
         return await self._client._call(Method("/stentor.v1.Admin/SuspendUser", v1.RETRY_IDEMPOTENT, v1.SuspendUserRequest, v1.SuspendUserResponse), request, timeout)
 
     async def list_suspensions(self, request: v1.ListSuspensionsRequest | None = None, *, timeout: float | None = None) -> v1.ListSuspensionsResponse:
@@ -868,8 +860,7 @@ class AsyncAdmin:
 
     async def list_users(self, request: v1.ListUsersRequest | None = None, *, timeout: float | None = None) -> v1.ListUsersResponse:
         """Lists the users of the caller's app with their profiles, from their first connection, membership or profile
-        change until their erasure. A prefix search reads all users of the app. Refused with MALFORMED, and with
-        NOT_BUILT below apply level 5."""
+        change until their erasure. A prefix search reads all users of the app. Refused with MALFORMED."""
         return await self._client._call(Method("/stentor.v1.Admin/ListUsers", v1.RETRY_READ, v1.ListUsersRequest, v1.ListUsersResponse), request, timeout)
 
     def list_users_pages(self, request: v1.ListUsersRequest | None = None, *, timeout: float | None = None) -> AsyncIterator[v1.ListUsersResponse]:
@@ -926,7 +917,7 @@ class AsyncAdmin:
         return await self._client._call(Method("/stentor.v1.Admin/SetAuditRetention", v1.RETRY_IDEMPOTENT, v1.SetAuditRetentionRequest, v1.SetAuditRetentionResponse), request, timeout)
 
     async def get_hold(self, request: v1.GetHoldRequest | None = None, *, timeout: float | None = None) -> v1.GetHoldResponse:
-        """Returns whether a conversation is under a legal hold. Refused with NOT_BUILT below apply level 5."""
+        """Returns whether a conversation is under a legal hold."""
         return await self._client._call(Method("/stentor.v1.Admin/GetHold", v1.RETRY_READ, v1.GetHoldRequest, v1.GetHoldResponse), request, timeout)
 
     async def get_app_config(self, request: v1.GetAppConfigRequest | None = None, *, timeout: float | None = None) -> v1.AppConfig:
@@ -935,7 +926,7 @@ class AsyncAdmin:
 
     async def set_app_config(self, request: v1.SetAppConfigRequest | None = None, *, timeout: float | None = None) -> v1.AppConfig:
         """Replaces the sections that are set, and returns the result. All nodes follow it within 5 s. Refused with
-        MALFORMED, with OPERATOR_ONLY for a change of `limits`, and with NOT_BUILT below apply level 5."""
+        MALFORMED, and with OPERATOR_ONLY for a change of `limits`."""
         return await self._client._call(Method("/stentor.v1.Admin/SetAppConfig", v1.RETRY_IDEMPOTENT, v1.SetAppConfigRequest, v1.AppConfig), request, timeout)
 
     async def get_push_providers(self, request: v1.GetPushProvidersRequest | None = None, *, timeout: float | None = None) -> v1.PushProviders:
@@ -1025,7 +1016,7 @@ class AsyncAdmin:
         return await self._client._call(Method("/stentor.v1.Admin/SetKafkaSink", v1.RETRY_IDEMPOTENT, v1.SetKafkaSinkRequest, v1.SetKafkaSinkResponse), request, timeout)
 
     async def get_app_usage(self, request: v1.GetAppUsageRequest | None = None, *, timeout: float | None = None) -> v1.AppUsage:
-        """Returns the storage that the caller's app uses, and its quota. Refused with NOT_BUILT below apply level 5."""
+        """Returns the storage that the caller's app uses, and its quota."""
         return await self._client._call(Method("/stentor.v1.Admin/GetAppUsage", v1.RETRY_READ, v1.GetAppUsageRequest, v1.AppUsage), request, timeout)
 
     async def list_connected(self, request: v1.ListConnectedRequest | None = None, *, timeout: float | None = None) -> v1.ListConnectedResponse:
@@ -1155,7 +1146,7 @@ class AsyncPush:
         """Sets a device's push token. Call it at each start of the app. Refused with BAD_PUSH_TOKEN, ADDRESS_DENIED,
         BAD_TIME (`time_zone`) or PUSH_NOT_CONFIGURED. A user has up to 16 tokens; a further one replaces the oldest.
         Without `shared`, it takes the token from another user of the app. The index for that forgets old tokens
-        beyond about a billion per app, or 4 million below apply level 6."""
+        beyond about a billion per app."""
         return await self._client._call(Method("/stentor.v1.Push/Register", v1.RETRY_IDEMPOTENT, v1.RegisterPushRequest, v1.PushSettings), request, timeout)
 
     async def unregister(self, request: v1.UnregisterPushRequest | None = None, *, timeout: float | None = None) -> v1.PushSettings:
@@ -1357,8 +1348,8 @@ class AsyncEncryption:
     async def report_missing(self, request: v1.ReportMissingRequest | None = None, *, timeout: float | None = None) -> v1.ReportMissingResponse:
         """Reports the messages that the caller's device cannot decrypt, so that they count as neither delivered nor
         read. The device can read every message up to `upto_seq` that is not in `missing`, so those no longer wait. A
-        missing message above `after_seq` begins to wait, unless another device of the user has received it. This and
-        the next two writes need apply level 6 (NOT_BUILT). Refused with NOT_ENCRYPTED, or MALFORMED above 64 ranges."""
+        missing message above `after_seq` begins to wait, unless another device of the user has received it. Refused
+        with NOT_ENCRYPTED, or MALFORMED above 64 ranges."""
         return await self._client._call(Method("/stentor.v1.Encryption/ReportMissing", v1.RETRY_IDEMPOTENT, v1.ReportMissingRequest, v1.ReportMissingResponse), request, timeout)
 
     async def ask_resend(self, request: v1.AskResendRequest | None = None, *, timeout: float | None = None) -> v1.AskResendResponse:
@@ -1465,8 +1456,8 @@ class AsyncBots:
         """Adds a part to an answer that grows. It ends as in StreamText. Connected devices get a signal of type
         text/vnd.stentor.part. Its body is the offset in decimal digits, a space, the stream's id, a line feed, and
         the text. The conversation's leader holds the answer in memory until 30 s after its last part. Refused with
-        BODY_TOO_LARGE if the part exceeds 16,000 bytes or the answer the size of a message, with OVERLOADED if the
-        app's answers fill their memory, and with NOT_BUILT below apply level 6."""
+        BODY_TOO_LARGE if the part exceeds 16,000 bytes or the answer the size of a message, and with OVERLOADED if
+        the app's answers fill their memory."""
         return await self._client._call(Method("/stentor.v1.Bots/AppendText", v1.RETRY_IDEMPOTENT, v1.AppendTextRequest, v1.AppendTextResponse), request, timeout)
 
     async def get_text(self, request: v1.GetTextRequest | None = None, *, timeout: float | None = None) -> v1.GetTextResponse:
