@@ -30,7 +30,9 @@ const MOVED_BY_A_MESSAGE: [&str; 4] = ["head", "unread", "newestMs", "lastMessag
 /// Whether the fixture is older than 363 days. Its scheduled messages are sent after 364 days, and its audit records expire
 /// after 365.
 fn is_a_year_old(version: &str) -> bool {
-    let written_ms = recorded(version, "histories")[0]["events"][0]["stamp_ms"].as_u64().unwrap();
+    let histories = recorded(version, "histories");
+    let mut events = histories.iter().flat_map(|history| history["events"].as_array().unwrap());
+    let written_ms = events.find_map(|event| event["stamp_ms"].as_u64()).unwrap();
     SystemTime::now() > UNIX_EPOCH + Duration::from_millis(written_ms) + Duration::from_hours(363 * 24)
 }
 

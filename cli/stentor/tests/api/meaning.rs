@@ -5,7 +5,7 @@ use futures_util::future::join_all;
 use serde_json::{Value, json};
 
 use super::ways::Way;
-use crate::support::{processes::Processes, until_some};
+use crate::support::{processes::Processes, soon, until_some};
 
 /// A group of its owner ann, and bob.
 struct Group<'a> {
@@ -25,7 +25,16 @@ impl<'a> Group<'a> {
 
     async fn call(&self, way: &Way, call: &str, mut request: Value) -> Value {
         request["conversation"] = json!(self.id);
-        way.call(call, &request).await.unwrap_or_else(|reason| panic!("{call} in {}: {reason}", self.id))
+        // On a busy machine, admission control sheds a part of a burst, and callers repeat it.
+        let admitted = async {
+            loop {
+                match way.call(call, &request).await {
+                    Err(reason) if reason == "OVERLOADED" => {}
+                    result => return result,
+                }
+            }
+        };
+        soon(call, admitted).await.unwrap_or_else(|reason| panic!("{call} in {}: {reason}", self.id))
     }
 
     async fn send(&self, way: &Way, request: Value) -> Value {

@@ -42,10 +42,9 @@ impl State {
         let target = String::from_utf8(command.target.to_vec()).unwrap();
         match command.op.unwrap() {
             Op::OpenSession(open) => self.open(&target, &open),
-            Op::Send(send) => self.send(&target, &send),
             Op::MoveCursors(moves) => self.move_cursors(&target, &moves),
             Op::Receive(_) if self.script.refuses_receipts => Outcome::refused(Reason::Overloaded),
-            Op::Receive(_) => Outcome::Done,
+            Op::Receive(_) | Op::AppendAudit(_) => Outcome::Done,
             Op::Create(create) => self.create(target, &create),
             Op::ChangeParticipant(change) => {
                 let user = String::from_utf8(change.user.to_vec()).unwrap();

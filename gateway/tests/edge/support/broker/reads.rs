@@ -101,9 +101,9 @@ impl State {
             },
             // Nobody here blocks anybody.
             lookup::What::Social(_) => lookup_done::Result::Social(Box::default()),
-            // Users have no devices here, and block nobody.
+            // Users have no devices and no passwords here, and block nobody.
             lookup::What::Query(query)
-                if ["/ListDevices", "/ListBlocked"].iter().any(|it| query.method.ends_with(it)) =>
+                if ["/ListDevices", "/ListBlocked", "Passwords/Row"].iter().any(|it| query.method.ends_with(it)) =>
             {
                 lookup_done::Result::Query(Default::default())
             }
@@ -112,7 +112,7 @@ impl State {
                 lookup_done::Result::Query(query.request.clone())
             }
             // Only API handlers send other queries, and their tests have real brokers.
-            _ => lookup_done::Result::Refusal(Reason::Malformed.refusal()),
+            _ => lookup_done::Result::Refusal(Reason::NotBuilt.refusal()),
         };
         Out::Lookup(internal::LookupDone { id: lookup.id, result: Some(result) })
     }
