@@ -8,7 +8,11 @@ set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . scripts/env.sh || exit 1
 log=$(mktemp) aside=$(mktemp) lints=$(mktemp) builds=$(mktemp) clippy=$(mktemp) times=$(mktemp)
-trap 'rm -f "$log" "$aside" "$lints" "$builds" "$clippy" "$times"' EXIT
+bytecode=$(mktemp -d)
+trap 'rm -rf "$log" "$aside" "$lints" "$builds" "$clippy" "$times" "$bytecode"' EXIT
+# Tests start many short Python and Node processes, which would each compile their libraries again.
+export PYTHONPYCACHEPREFIX=$bytecode/python NODE_COMPILE_CACHE=$bytecode/node
+unset PYTHONDONTWRITEBYTECODE
 part=${1:-all}
 
 # The selected stages with their arguments. It is empty if all are selected.

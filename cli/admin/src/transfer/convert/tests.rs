@@ -281,7 +281,7 @@ fn a_file_in_another_encoding_is_not_imported() {
     let refused = convert_bytes("talk.txt", log, &args);
     assert!(refused.lines.is_empty() && refused.errors[0].contains("line 2 is not valid UTF-8"), "{refused:?}");
     assert!(convert_bytes("talk.irc", log, &args).errors[0].contains("line 2 is not valid UTF-8"));
-    let other = convert_bytes("Thumbs.db", &[&log[..], b"\0"].concat(), &args);
+    let other = convert_bytes("Thumbs.db", [&log[..], b"\0"].concat(), &args);
     assert!(other.lines.is_empty() && other.errors.is_empty(), "{other:?}");
     other.assert_warnings(&["left out, line 2 is not valid UTF-8"]);
 }
