@@ -13,7 +13,7 @@ import sys
 import threading
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import IO
@@ -27,8 +27,6 @@ RECORD = STATE / "record.jsonl"
 TIMEOUT_FACTOR, BUILD_MINUTES = 4, 60
 STOP_TIMEOUT_S = 30
 INTERRUPTS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
-# With autogroup scheduling, `nice` counts only within a session.
-LOWEST_PRIORITY = "renice -n 19 -p $$ || true; echo 19 >/proc/self/autogroup || true"
 
 
 @dataclass
@@ -127,18 +125,15 @@ class Soak:
     def __init__(self, table: Table, args: list[str], shows_output: bool) -> None:
         self.table, self.args, self.shows_output = table, args, shows_output
         self.built: dict[tuple[str, int], bool] = {}
-        self.background: dict[str, subprocess.Popen[bytes]] = {}
-
-    def start(self, script: str, env: dict[str, str], output: int) -> subprocess.Popen[bytes]:
-        inherited = {name: value for name, value in os.environ.items() if name != "STENTOR_SEEDS"}
-        command = ["bash", "-c", f"set -euo pipefail\n{self.table.prologue}\n{script}", "soak", *self.args]
-        return subprocess.Popen(
-            command, env=inherited | env, stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True
-        )
 
     def bash(self, script: str, log: IO[bytes], env: dict[str, str], timeout_s: float | None = None) -> str:
         """Runs a script. Returns why it failed, or an empty string."""
-        process = self.start(script, env, subprocess.PIPE)
+        inherited = {name: value for name, value in os.environ.items() if name != "STENTOR_SEEDS"}
+        command = ["bash", "-c", f"set -euo pipefail\n{self.table.prologue}\n{script}", "soak", *self.args]
+        pipe = subprocess.PIPE
+        process = subprocess.Popen(
+            command, env=inherited | env, stdin=subprocess.DEVNULL, stdout=pipe, stderr=pipe, start_new_session=True
+        )
         copiers = [
             threading.Thread(target=copy, args=(source, log, *[shown.buffer] * self.shows_output), daemon=True)
             for source, shown in ((process.stdout, sys.stdout), (process.stderr, sys.stderr))
@@ -161,19 +156,6 @@ class Soak:
         has_binary = bool(os.environ.get("STENTOR_BIN"))
         return {name: build for name, build in self.table.builds_of(step).items() if not (build.binary and has_binary)}
 
-    @contextmanager
-    def building_ahead(self, steps: list[Step]) -> Iterator[None]:
-        """Starts the background builds of these steps. They only fill the cache: a step repeats them, and sees the errors."""
-        builds = {name: build for step in steps for name, build in self.builds(step).items() if build.background}
-        try:
-            for name, build in builds.items():
-                notify(f"the build `{name}` runs in the background")
-                self.background[name] = self.start(f"{LOWEST_PRIORITY}\n{build.command}", {}, subprocess.DEVNULL)
-            yield
-        finally:
-            while self.background:
-                stop(self.background.popitem()[1])
-
     def missing_need(self, step: Step, log: IO[bytes]) -> str | None:
         checks = {need: self.table.needs[need] for need in step.needs if need not in self.table.builds}
         return next((need for need, check in checks.items() if self.bash(f"{{ {check}; }} &>/dev/null", log, {})), None)
@@ -185,9 +167,6 @@ class Soak:
             for name, build in self.builds(step).items():
                 if (name, tree) not in self.built:
                     notify(f"{step.name}: waiting for the build `{name}`")
-                    if name in self.background:
-                        self.background[name].wait()
-                        del self.background[name]
                     self.built[name, tree] = not self.bash(f"exec >&2\n{build.command}", log, {})
                 if not self.built[name, tree]:
                     return f"the build `{name}` has failed"
@@ -325,10 +304,7 @@ def main() -> int:
         parser.error("these steps take no arguments")
 
     soak, deadline = Soak(table, options.args, shows_output=bool(options.only)), time.monotonic() + options.budget
-    # Only the soak builds beside its steps: it has no limits on speed, and it must be short.
-    with soak.building_ahead(steps if suite == "soak" and not options.only else []):
-        steps.sort(key=lambda step: any(name in soak.background for name in step.needs))
-        results = [soak.run(step) for step in steps if time.monotonic() + 60 * step.minutes <= deadline]
+    results = [soak.run(step) for step in steps if time.monotonic() + 60 * step.minutes <= deadline]
     if not_passed := [result.step for result in results if result.outcome != "passed"]:
         notify(f"not passed: {' '.join(not_passed)}")
     if len(results) < len(steps):

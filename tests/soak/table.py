@@ -37,7 +37,7 @@ class Build:
     minutes: float = 0
     binary: str = ""
     inputs: list[str] = field(default_factory=list)
-    background: bool = False
+    in_soak: str = ""
 
 
 def values(option: str, command: str) -> list[str]:
@@ -58,6 +58,9 @@ class Table:
             if shared == row:
                 raise ValueError(f"the step {name} is in no suite")
             self.steps += [Step(name, suite, **shared, **row[suite]) for suite in SUITES if suite in row]
+        replaced = {name: build.in_soak for name, build in self.builds.items() if build.in_soak}
+        for step in self.suite("soak"):
+            step.needs = [replaced.get(name, name) for name in step.needs]
 
     @classmethod
     def read(cls, path: Path = PATH) -> Table:

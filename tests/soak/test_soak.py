@@ -193,16 +193,17 @@ def test_batches_of_seeds_fill_the_time_and_add_up(clone):
     )
 
 
-def test_a_background_build_runs_beside_the_steps_without_it(clone):
+def test_the_soak_replaces_a_build_that_other_suites_use(clone):
     clone.write(
         "table.toml",
         """
-        builds.slow = { command = "echo build >>ran; until [ -e go ]; do sleep 0.05; done", background = true }
-        steps.late = { command = "echo late >>ran", needs = ["slow"], soak.minutes = 1 }
-        steps.early = { command = "until [ -s ran ]; do sleep 0.05; done; echo early >>ran; touch go", soak.minutes = 1 }
+        builds.quick = { command = "echo quick >>ran" }
+        builds.slow = { command = "echo slow >>ran", in_soak = "quick" }
+        steps.it = { command = "true", needs = ["slow"], soak.minutes = 1, release-check.minutes = 1 }
         """,
     )
-    assert clone.soak().ran == ["build", "early", "build", "late"]
+    assert clone.soak().ran == ["quick"]
+    assert clone.soak("--suite=release-check").ran == ["slow"]
 
 
 def test_a_filter_that_matches_no_rust_test_fails(clone):
