@@ -54,6 +54,10 @@ async fn check_gate(node: &Node) -> Result<(), String> {
     let problem = format!("UNSUPPORTED_VERSION: the cluster follows apply level {}", node.levels.stored());
     match by {
         Waiting::Held if node.environment.finalizes_upgrade => {
+            // Without a quorum the copy counts as recovered too, and the hold may then be that of a later upgrade.
+            if node.catching_up.lock().as_ref().is_some_and(|behind| behind.contains(&META_SHARD)) {
+                return Ok(());
+            }
             hold_here(node, false).await.map_err(|refusal| refusal.message)?;
             hold_others(&node.links, false).await;
             Ok(())

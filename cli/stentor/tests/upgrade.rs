@@ -392,7 +392,8 @@ fn release_0_4_0_is_upgraded_under_load_and_can_return_while_its_level_is_held()
     visitors_go_offline(cluster, round.get() - 1);
     replace("gateway-2", Build::This);
     replace("broker-2", Build::This);
-    assert_eq!(cluster.upgrade("hold")["active_level"], RELEASED_LEVEL);
+    assert_eq!(cluster.upgrade("status")["held"], false);
+    assert_eq!(cluster.upgrade("hold")["held"], true);
     replace("broker-3", Build::This);
     // A release that has the newest level leaves nothing to wait for.
     let waits_for = if RELEASED_LEVEL < LEVEL.0 { "it is held back until it is finalized" } else { "" };
@@ -412,11 +413,15 @@ fn release_0_4_0_is_upgraded_under_load_and_can_return_while_its_level_is_held()
         replace(broker, Build::Released);
     }
     verify();
+    assert_eq!(cluster.upgrade("status")["held"], true, "the hold has survived both replacements");
 
     for node in NODES.into_iter().rev() {
         cluster.replace(node, Build::This);
     }
-    wait_until("the level rises", || cluster.upgrade("finalize")["active_level"] == LEVEL.0);
+    wait_until("the hold ends, and the level rises", || {
+        let status = cluster.upgrade("finalize");
+        status["held"] == false && status["active_level"] == LEVEL.0
+    });
     check();
     late.stop();
     let backups = cluster.folder.path().join("backups").display().to_string();

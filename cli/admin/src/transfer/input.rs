@@ -117,7 +117,7 @@ pub(super) fn open(input: &Input, args: &ImportArgs, users: &UserMap) -> Result<
                 reader.archive(&zip)
             })
         }
-        Some(file) => match Source::of_truncated(name.clone(), file, args.allow_incomplete) {
+        Some(file) => match open_text(&name, file, args.allow_incomplete) {
             Ok(file) => {
                 if input.id.is_empty() && format(&file).map_err(unreadable)? == Format::Text {
                     return Err(Failure::misuse(format_args!(
@@ -155,6 +155,17 @@ enum Format {
     Lines,
     Telegram,
     Text,
+}
+
+/// Only an export may end inside a character, since only there the missing end is noticed and reported.
+fn open_text(name: &str, file: fs::File, allow_incomplete: bool) -> io::Result<Arc<Source>> {
+    match Source::of(name.to_owned(), file.try_clone()?) {
+        Err(error) if allow_incomplete && error.kind() == io::ErrorKind::UnexpectedEof => {
+            let truncated = Source::of_truncated(name.to_owned(), file, true)?;
+            if format(&truncated)? == Format::Lines { Ok(truncated) } else { Err(error) }
+        }
+        opened => opened,
+    }
 }
 
 fn format(file: &Arc<Source>) -> io::Result<Format> {

@@ -118,11 +118,12 @@ fn decoded(mut file: File) -> io::Result<File> {
     }
 }
 
-/// Whether a file begins like no text does.
+/// Whether a file has a NUL byte near its start, and no byte order mark of UTF-16.
 pub(super) fn is_binary(path: &Path) -> bool {
     let mut start = Vec::new();
     File::open(path).and_then(|file| file.take(BUFFER_BYTES as u64).read_to_end(&mut start)).is_ok()
         && start.contains(&0)
+        && !matches!(start[..], [0xff, 0xfe, ..] | [0xfe, 0xff, ..])
 }
 
 /// A place between two lines.

@@ -281,6 +281,10 @@ fn a_file_in_another_encoding_is_not_imported() {
     let refused = convert_bytes("talk.txt", log, &args);
     assert!(refused.lines.is_empty() && refused.errors[0].contains("line 2 is not valid UTF-8"), "{refused:?}");
     assert!(convert_bytes("talk.irc", log, &args).errors[0].contains("line 2 is not valid UTF-8"));
+    let lenient = ImportArgs { allow_incomplete: true, ..ImportArgs::default() };
+    for truncated in [&b"[12:00] <ann> caf\xc3"[..], b"\xff\xfeh\0i"] {
+        assert!(convert_bytes("talk.irc", truncated, &lenient).errors[0].contains("line 1 is not valid UTF-"));
+    }
     let other = convert_bytes("Thumbs.db", [&log[..], b"\0"].concat(), &args);
     assert!(other.lines.is_empty() && other.errors.is_empty(), "{other:?}");
     other.assert_warnings(&["left out, line 2 is not valid UTF-8"]);
