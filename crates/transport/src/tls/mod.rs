@@ -28,7 +28,7 @@ use std::{
 };
 
 pub use client::ClientTls;
-use rustls::{CipherSuite, NamedGroup, SupportedProtocolVersion, crypto::CryptoProvider};
+use rustls::{CipherSuite, SupportedProtocolVersion, crypto::CryptoProvider};
 use rustls_pki_types::{CertificateDer, pem::PemObject};
 use thiserror::Error;
 
@@ -81,13 +81,9 @@ pub enum TlsError {
     NoAuthority,
 }
 
-/// A client sends a key for its first group, and the server takes that one. The library puts P-384 first, whose arithmetic
-/// ring has only in a generic form: it would take most of a handshake's CPU time on both sides.
 #[allow(deprecated, reason = "it lacks post-quantum key exchange, but builds for phones without AWS-LC's toolchain")]
 fn ring_provider() -> CryptoProvider {
-    let mut provider = rustls::crypto::ring::default_provider();
-    provider.kx_groups.sort_by_key(|group| group.name() != NamedGroup::X25519);
-    provider
+    rustls::crypto::ring::default_provider()
 }
 
 /// Makes ring the process's provider for libraries that ask for the default one. Ours name it themselves.
@@ -125,15 +121,4 @@ fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
 
 fn pem(path: &Path, error: rustls_pki_types::pem::Error) -> TlsError {
     TlsError::Pem { path: path.to_owned(), reason: error.to_string() }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn x25519_comes_first_and_the_group_of_released_clients_stays() {
-        let groups: Vec<_> = provider().kx_groups.iter().map(|group| group.name()).collect();
-        assert!(groups[0] == NamedGroup::X25519 && groups.contains(&NamedGroup::secp384r1), "{groups:?}");
-    }
 }
