@@ -64,7 +64,7 @@ enum Mode {
         /// How long each fault lasts.
         #[arg(long, default_value_t = 35, value_parser = clap::value_parser!(u64).range(5..=80_000))]
         seconds: u64,
-        /// Rows that run at the same time.
+        /// Rows that run at the same time. `storm` always runs alone.
         #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..))]
         jobs: u8,
     },
@@ -157,8 +157,11 @@ async fn run(args: &Args, stop: &Notify) -> Result<bool, ClusterError> {
         Some(Mode::Table { rows, seconds, jobs }) => {
             let named = known_rows().filter(|row| rows.iter().any(|name| name == row.name));
             let (rows, binary) = (if rows.is_empty() { Row::all() } else { named.collect() }, binary()?);
-            let outcomes = stream::iter(&rows).map(|row| row.run(&binary, args.seed, *seconds));
-            publish(args, outcomes.buffered(usize::from(*jobs))).await
+            let groups = rows.chunk_by(|one, next| !one.runs_alone && !next.runs_alone);
+            let outcomes = stream::iter(groups).flat_map(|group| {
+                stream::iter(group).map(|row| row.run(&binary, args.seed, *seconds)).buffered(usize::from(*jobs))
+            });
+            publish(args, outcomes).await
         }
         Some(Mode::Remote { server, ca, app, signing_key, conversations, seconds }) => {
             let gateways = Gateways::new(server.clone(), ca.as_deref(), app, signing_key)?;

@@ -37,6 +37,8 @@ pub struct Row {
     pub name: &'static str,
     /// What happens.
     pub what: &'static str,
+    /// Its deadline depends on the CPU, so no other row runs beside it.
+    pub runs_alone: bool,
     pub(super) actions: Vec<Action>,
     pub(super) expected: Expected,
     pub(super) degraded: Option<Service>,
@@ -59,6 +61,7 @@ fn row(name: &'static str, what: &'static str, actions: &[Action]) -> Row {
     Row {
         name,
         what,
+        runs_alone: false,
         actions,
         expected,
         degraded: None,
@@ -102,6 +105,10 @@ impl Row {
 
     fn calm(self) -> Self {
         Self { is_calm: true, ..self }
+    }
+
+    fn alone(self) -> Self {
+        Self { runs_alone: true, ..self }
     }
 
     fn with_short_logs(self) -> Self {
@@ -282,7 +289,7 @@ fn operations() -> Vec<Row> {
 fn clients() -> Vec<Row> {
     let replayed = Path { repeated: 100, repeat_after_ms: 3_000, ..Path::default() };
     vec![
-        row("storm", "500 devices connect at once, repeatedly", &[Storm(500), Wait(1_000)]).repeated(),
+        row("storm", "500 devices connect at once, repeatedly", &[Storm(500), Wait(1_000)]).repeated().alone(),
         row("slow-consumers", "20 devices stop reading a busy group", &[SlowConsumers(20)]),
         row("bad-frames", "connections send misplaced, truncated, huge and random frames", &[BadFrames]).repeated(),
         row("replay", "every packet of a client comes again after 3 s", &[OneWay(&[Host::CLIENTS], NODES, replayed)]),
