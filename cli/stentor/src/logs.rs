@@ -25,8 +25,10 @@ use tracing_subscriber::{
 
 use crate::{log_json, log_writer::Log};
 
-/// What is shown unless somebody asks for something else by its name.
-const DEFAULT: &str = "warn,openraft=error,openraft::raft::api::management=off,tokio_xmpp=off,lapin=off";
+/// What is shown unless somebody asks for something else by its name. `raft_inner` logs an error for each call that meets a
+/// stopped replica, also after an ordinary stop. The broker itself reports a replica that has failed.
+const DEFAULT: &str = "warn,openraft=error,openraft::raft::api::management=off,openraft::raft::raft_inner=off,\
+                       tokio_xmpp=off,lapin=off";
 /// The same warning comes once in so long.
 const ONCE_IN: Duration = Duration::from_secs(10);
 /// Warnings that are remembered for it.
