@@ -2,9 +2,12 @@
 
 use stentor_broker::{Environment, ReadyError};
 use stentor_engine::{apply::LEVEL, rules::LEVEL_5};
-use stentor_proto::v1::{UpgradeAction, UpgradeRequest, UpgradeResponse, admin_client::AdminClient};
+use stentor_proto::v1::{BrokerAction, UpgradeAction, UpgradeRequest, UpgradeResponse, admin_client::AdminClient};
 
-use crate::support::{Cluster, DEADLINE, agree, bodies, eventually, with_token};
+use crate::{
+    growth::change,
+    support::{Cluster, DEADLINE, agree, bodies, eventually, with_token},
+};
 
 async fn upgrade(cluster: &Cluster, n: usize, action: UpgradeAction) -> UpgradeResponse {
     let token = cluster.token("operator", None, true);
@@ -16,10 +19,10 @@ async fn level(cluster: &Cluster, n: usize) -> u32 {
     upgrade(cluster, n, UpgradeAction::Unspecified).await.active_level
 }
 
-/// Three brokers of an older release, and a conversation with one message.
-async fn old_cluster() -> (Cluster, String) {
-    let mut cluster = Cluster::configure(3, 2);
-    for n in 0..3 {
+/// Brokers of an older release, and a conversation with one message.
+async fn old_cluster(brokers: u32) -> (Cluster, String) {
+    let mut cluster = Cluster::configure(brokers, 2);
+    for n in 0..cluster.configs.len() {
         cluster.start_older(n).await;
     }
     cluster.ready().await;
@@ -45,11 +48,15 @@ async fn failure(cluster: &mut Cluster, n: usize) -> String {
     }
 }
 
-async fn continues(cluster: Cluster, tea: &str) {
+async fn keeps_and_takes_messages(cluster: &Cluster, tea: &str) {
     let ann = cluster.caller(0, "ann");
     ann.send(tea, "2", "after").await.unwrap();
     let texts = bodies(tea, &ann.all(tea, true).await.unwrap()).into_iter().map(|(_, text)| text);
     assert_eq!(texts.filter(|text| !text.is_empty()).collect::<Vec<_>>(), ["before", "after"]);
+}
+
+async fn continues(cluster: Cluster, tea: &str) {
+    keeps_and_takes_messages(&cluster, tea).await;
     agree(&cluster).await;
     cluster.stop().await;
 }
@@ -70,7 +77,7 @@ async fn a_new_cluster_has_the_newest_level_and_keeps_a_hold_across_a_restart() 
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn beside_an_older_release_a_broker_stops_and_its_predecessor_can_return() {
-    let (mut cluster, tea) = old_cluster().await;
+    let (mut cluster, tea) = old_cluster(3).await;
     cluster.halt(2).await;
     cluster.start_one(2).await;
     let why = failure(&mut cluster, 2).await;
@@ -83,7 +90,7 @@ async fn beside_an_older_release_a_broker_stops_and_its_predecessor_can_return()
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn after_a_stop_of_all_brokers_a_majority_raises_the_level() {
-    let (mut cluster, tea) = old_cluster().await;
+    let (mut cluster, tea) = old_cluster(3).await;
     halt_all(&mut cluster).await;
     cluster.start_one(0).await;
     cluster.start_ready(1).await;
@@ -94,7 +101,7 @@ async fn after_a_stop_of_all_brokers_a_majority_raises_the_level() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_held_cluster_starts_only_when_it_is_finalized() {
-    let (mut cluster, tea) = old_cluster().await;
+    let (mut cluster, tea) = old_cluster(3).await;
     upgrade(&cluster, 0, UpgradeAction::Hold).await;
     halt_all(&mut cluster).await;
     for n in 0..3 {
@@ -110,5 +117,86 @@ async fn a_held_cluster_starts_only_when_it_is_finalized() {
     }
     cluster.ready().await;
     assert_eq!(level(&cluster, 1).await, LEVEL.0);
+    continues(cluster, &tea).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_single_broker_raises_the_level() {
+    let (mut cluster, tea) = old_cluster(1).await;
+    cluster.halt(0).await;
+    cluster.start_ready(0).await;
+    assert_eq!(level(&cluster, 0).await, LEVEL.0);
+    continues(cluster, &tea).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_upgrade_that_is_interrupted_at_once_ends_at_the_next_start() {
+    let (mut cluster, tea) = old_cluster(3).await;
+    for _ in 0..3 {
+        halt_all(&mut cluster).await;
+        for n in 0..3 {
+            cluster.start_one(n).await;
+        }
+    }
+    cluster.ready().await;
+    assert_eq!(level(&cluster, 2).await, LEVEL.0);
+    continues(cluster, &tea).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_removed_broker_of_the_older_release_does_not_keep_the_level_down() {
+    let (mut cluster, tea) = old_cluster(3).await;
+    let removed = cluster.add("");
+    cluster.start_older(removed).await;
+    cluster.ready().await;
+    eventually("the broker has left", || async {
+        (change(&cluster, removed, BrokerAction::Remove).await.ok()?.state == "removed").then_some(())
+    })
+    .await;
+    halt_all(&mut cluster).await;
+    for n in 0..3 {
+        cluster.start_one(n).await;
+    }
+    for broker in cluster.brokers[..3].iter().flatten() {
+        broker.ready(DEADLINE).await.unwrap();
+    }
+    assert_eq!(level(&cluster, 0).await, LEVEL.0);
+    cluster.halt(removed).await;
+    cluster.brokers.pop();
+    cluster.configs.pop();
+    continues(cluster, &tea).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_new_broker_that_joins_an_older_cluster_stops_until_all_are_upgraded() {
+    let (mut cluster, tea) = old_cluster(3).await;
+    let new = cluster.add("");
+    cluster.start_one(new).await;
+    let why = failure(&mut cluster, new).await;
+    assert!(why.contains("upgrade to 0.4.0 first, or stop all nodes"), "{why}");
+    assert_eq!(level(&cluster, 0).await, LEVEL_5.0);
+    halt_all(&mut cluster).await;
+    cluster.start_all().await;
+    assert_eq!(level(&cluster, new).await, LEVEL.0);
+    keeps_and_takes_messages(&cluster, &tea).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn after_the_raise_the_older_release_stops_and_the_new_one_can_return() {
+    let (mut cluster, tea) = old_cluster(3).await;
+    halt_all(&mut cluster).await;
+    cluster.start_all().await;
+    cluster.halt(2).await;
+    let older = Environment { level: Some(LEVEL_5), ..Environment::default() };
+    let why = match stentor_broker::start_in(older, cluster.configs[2].clone()).await {
+        Ok(broker) => {
+            cluster.brokers[2] = Some(broker);
+            failure(&mut cluster, 2).await
+        }
+        Err(error) => error.to_string(),
+    };
+    assert!(why.contains("level"), "{why}");
+    cluster.start_ready(2).await;
     continues(cluster, &tea).await;
 }

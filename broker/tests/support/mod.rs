@@ -404,7 +404,7 @@ pub async fn agree(cluster: &Cluster) {
             reports.push(answer.replicas);
         }
         let positions = |n: usize| reports[n].iter().map(|r| (r.shard, r.applied_index)).collect::<Vec<_>>();
-        (positions(0) == positions(1) && positions(1) == positions(2)).then_some(reports)
+        (1..reports.len()).all(|n| positions(n) == positions(0)).then_some(reports)
     });
     let reports = reports.await;
     assert!(reports.windows(2).all(|w| w[0] == w[1]), "{reports:?}");
