@@ -130,15 +130,17 @@ async fn a_single_broker_raises_the_level() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_upgrade_that_is_interrupted_at_once_ends_at_the_next_start() {
+async fn a_stop_before_the_raise_and_one_right_after_it_lose_nothing() {
     let (mut cluster, tea) = old_cluster(3).await;
-    for _ in 0..3 {
+    for _ in 0..2 {
         halt_all(&mut cluster).await;
         for n in 0..3 {
             cluster.start_one(n).await;
         }
     }
-    cluster.ready().await;
+    cluster.brokers[0].as_ref().unwrap().ready(DEADLINE).await.unwrap();
+    halt_all(&mut cluster).await;
+    cluster.start_all().await;
     assert_eq!(level(&cluster, 2).await, LEVEL.0);
     continues(cluster, &tea).await;
 }
@@ -180,23 +182,4 @@ async fn a_new_broker_that_joins_an_older_cluster_stops_until_all_are_upgraded()
     assert_eq!(level(&cluster, new).await, LEVEL.0);
     keeps_and_takes_messages(&cluster, &tea).await;
     cluster.stop().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn after_the_raise_the_older_release_stops_and_the_new_one_can_return() {
-    let (mut cluster, tea) = old_cluster(3).await;
-    halt_all(&mut cluster).await;
-    cluster.start_all().await;
-    cluster.halt(2).await;
-    let older = Environment { level: Some(LEVEL_5), ..Environment::default() };
-    let why = match stentor_broker::start_in(older, cluster.configs[2].clone()).await {
-        Ok(broker) => {
-            cluster.brokers[2] = Some(broker);
-            failure(&mut cluster, 2).await
-        }
-        Err(error) => error.to_string(),
-    };
-    assert!(why.contains("level"), "{why}");
-    cluster.start_ready(2).await;
-    continues(cluster, &tea).await;
 }

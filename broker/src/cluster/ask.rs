@@ -8,7 +8,7 @@ use stentor_control::{
     upgrade::{self, Support},
 };
 use stentor_proto::{
-    ids::{BrokerId, Incarnation, ShardId},
+    ids::{ApplyLevel, BrokerId, Incarnation, ShardId},
     internal::{IdentifyRequest, IdentifyResponse, peer_client::PeerClient},
 };
 use stentor_transport::grpc::Channel;
@@ -52,7 +52,8 @@ impl From<IdentifyResponse> for Told {
         let knows_brokers = response.knows_brokers;
         let answer = JoinAnswer { cluster_id: response.cluster_id, stage, given, knows_brokers };
         let (incarnation, current) = (Incarnation(response.incarnation), Incarnation(response.current));
-        let support = Support { level: upgrade::level(response.level), held: response.upgrade_held };
+        let active = ApplyLevel(response.active_level);
+        let support = Support { level: upgrade::level(response.level), active, held: response.upgrade_held };
         Self {
             broker: BrokerId(response.broker),
             support,

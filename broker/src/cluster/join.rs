@@ -199,6 +199,7 @@ pub(crate) async fn identify(node: &Node, asked: &IdentifyRequest) -> IdentifyRe
         given: view.as_ref().map_or(0, |view| view.given(broker).0),
         level: node.levels.newest().0,
         protocol: line::CONTROL.newest,
+        active_level: node.levels.stored().0,
         upgrade_held: upgrade_task::is_held(node).await,
         knows_brokers: view.is_some(),
         fenced,

@@ -88,8 +88,12 @@ pub(crate) async fn step(node: &Node, meta: &HostedShard) -> Result<(), String> 
     Ok(())
 }
 
+async fn support(node: &Node) -> Support {
+    Support { level: node.levels.newest(), active: node.levels.stored(), held: is_held(node).await }
+}
+
 async fn decide(node: &Node, told: &[(BrokerId, Option<Told>)]) -> Step {
-    let own = Support { level: node.levels.newest(), held: is_held(node).await };
+    let own = support(node).await;
     let others = told.iter().map(|(broker, told)| (*broker, told.as_ref().map(|told| told.support)));
     let all: Vec<_> = [(node.broker, Some(own))].into_iter().chain(others).collect();
     upgrade::next((node.levels.stored(), node.levels.oldest()), &all, |broker| !node.links.reaches(broker))
@@ -164,7 +168,7 @@ pub(crate) async fn status(node: &Node) -> UpgradeResponse {
         protocol,
         held: support.held,
     };
-    let own = Support { level: node.levels.newest(), held: is_held(node).await };
+    let own = support(node).await;
     let mut nodes = vec![(node.broker, of(node.broker, own, line::CONTROL.newest))];
     nodes.extend(told.iter().map(|(broker, told)| match told {
         Some(told) => (*broker, of(*broker, told.support, told.protocol)),

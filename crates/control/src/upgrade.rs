@@ -20,6 +20,8 @@ pub const OLDEST_RELEASE: &str = "0.4.0";
 pub struct Support {
     /// The newest level that it knows.
     pub level: ApplyLevel,
+    /// The level in its copy of the meta shard; 0: unknown.
+    pub active: ApplyLevel,
     /// An operator has told it to hold the level.
     pub held: bool,
 }
@@ -95,7 +97,9 @@ fn admit(oldest: ApplyLevel, brokers: &[(BrokerId, Option<Support>)], is_down: i
         return Step::Blocked(Waiting::Older(*broker));
     }
     if brokers.iter().any(|(_, support)| support.is_some_and(|it| it.held)) {
-        return Step::Blocked(Waiting::Held);
+        // If the level has risen already, the deciding broker only lacks that entry, and the hold is for a later upgrade.
+        let has_risen = brokers.iter().any(|(_, support)| support.is_some_and(|it| it.active >= oldest));
+        return if has_risen { Step::Wait(Waiting::Held) } else { Step::Blocked(Waiting::Held) };
     }
     // A broker that is only slow to answer may run an older release, which an entry of the new level would stop.
     let slow = brokers.iter().find(|(broker, support)| support.is_none() && !is_down(*broker));
@@ -107,7 +111,7 @@ mod tests {
     use super::*;
 
     fn supports<const N: usize>(brokers: [Option<(u32, bool)>; N]) -> Vec<(BrokerId, Option<Support>)> {
-        let support = |(level, held)| Support { level: ApplyLevel(level), held };
+        let support = |(level, held)| Support { level: ApplyLevel(level), active: LEVEL_3, held };
         (1..).map(BrokerId).zip(brokers.map(|it| it.map(support))).collect()
     }
 
@@ -123,6 +127,13 @@ mod tests {
         assert_eq!(decide(None, false), Step::Wait(Waiting::Silent(BrokerId(2))));
         assert_eq!(decide(Some((5, true)), false), Step::Blocked(Waiting::Older(BrokerId(2))));
         assert_eq!(decide(Some((6, true)), false), Step::Blocked(Waiting::Held));
+    }
+
+    #[test]
+    fn a_broker_that_missed_the_raise_is_not_blocked_by_a_later_hold() {
+        let mut brokers = supports([Some((6, false)), Some((6, true))]);
+        brokers[1].1.as_mut().unwrap().active = LEVEL_6;
+        assert_eq!(next((LEVEL_3, LEVEL_6), &brokers, |_| false), Step::Wait(Waiting::Held));
     }
 
     #[test]
