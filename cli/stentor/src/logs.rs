@@ -25,10 +25,10 @@ use tracing_subscriber::{
 
 use crate::{log_json, log_writer::Log};
 
-/// What is shown unless somebody asks for something else by its name. `raft_inner` logs an error for each call that meets a
-/// stopped replica, also after an ordinary stop. The broker itself reports a replica that has failed.
-const DEFAULT: &str = "warn,openraft=error,openraft::raft::api::management=off,openraft::raft::raft_inner=off,\
-                       tokio_xmpp=off,lapin=off";
+/// What libraries show unless somebody asks for one by its name. `raft_inner` logs an error for each call that a replica does
+/// not answer, also after an ordinary stop. Such a call fails, and the broker itself reports a replica that has failed.
+const LIBRARIES: &str =
+    "openraft=error,openraft::raft::api::management=off,openraft::raft::raft_inner=off,tokio_xmpp=off,lapin=off";
 /// The same warning comes once in so long.
 const ONCE_IN: Duration = Duration::from_secs(10);
 /// Warnings that are remembered for it.
@@ -69,10 +69,11 @@ fn directives(asked: &str, is_node: bool) -> String {
     let (levels, named): (Vec<&str>, Vec<&str>) = parts.partition(|part| part.parse::<LevelFilter>().is_ok());
     let level = levels.last().and_then(|level| level.parse::<LevelFilter>().ok());
     let all = match level {
-        Some(level) if level <= LevelFilter::ERROR => level.to_string(),
-        Some(level) => format!("{DEFAULT},stentor={level}"),
-        None if is_node => format!("{DEFAULT},{NEWS}=info"),
-        None => DEFAULT.to_owned(),
+        Some(LevelFilter::OFF) => "off".to_owned(),
+        Some(LevelFilter::ERROR) => format!("error,{LIBRARIES}"),
+        Some(level) => format!("warn,{LIBRARIES},stentor={level}"),
+        None if is_node => format!("warn,{LIBRARIES},{NEWS}=info"),
+        None => format!("warn,{LIBRARIES}"),
     };
     [&[all.as_str()][..], &named].concat().join(",")
 }
@@ -150,12 +151,15 @@ mod tests {
 
     #[test]
     fn a_level_alone_is_for_our_own_lines() {
-        assert_eq!(directives("", false), DEFAULT);
-        assert_eq!(directives("", true), format!("{DEFAULT},stentor::node=info"));
-        assert_eq!(directives("info", true), format!("{DEFAULT},stentor=info"));
-        assert_eq!(directives("debug, openraft=info", false), format!("{DEFAULT},stentor=debug,openraft=info"));
-        assert_eq!(directives("stentor_broker=debug", true), format!("{DEFAULT},{NEWS}=info,stentor_broker=debug"));
-        assert_eq!((directives("off", true), directives("error", true)), ("off".into(), "error".into()));
+        assert_eq!(directives("", false), format!("warn,{LIBRARIES}"));
+        assert_eq!(directives("", true), format!("warn,{LIBRARIES},stentor::node=info"));
+        assert_eq!(directives("info", true), format!("warn,{LIBRARIES},stentor=info"));
+        assert_eq!(directives("debug, openraft=info", false), format!("warn,{LIBRARIES},stentor=debug,openraft=info"));
+        assert_eq!(
+            directives("stentor_broker=debug", true),
+            format!("warn,{LIBRARIES},{NEWS}=info,stentor_broker=debug")
+        );
+        assert_eq!((directives("off", true), directives("error", true)), ("off".into(), format!("error,{LIBRARIES}")));
         for text in ["", "info", "off", "debug,openraft=info"] {
             assert!(EnvFilter::try_new(directives(text, true)).is_ok(), "{text}");
         }
