@@ -82,7 +82,11 @@ async fn shared_by(cluster: &Cluster, brokers: &[usize]) -> StatusResponse {
     .await
 }
 
-pub async fn change(cluster: &Cluster, broker: usize, action: BrokerAction) -> Result<ChangeBrokerResponse, Status> {
+pub(crate) async fn change(
+    cluster: &Cluster,
+    broker: usize,
+    action: BrokerAction,
+) -> Result<ChangeBrokerResponse, Status> {
     let request = ChangeBrokerRequest { broker: cluster.configs[broker].name.clone(), action: action as i32 };
     let request = with_token(request, &cluster.token("operator", None, true));
     Ok(AdminClient::new(cluster.api(0)).change_broker(request).await?.into_inner())
